@@ -127,7 +127,7 @@ export function setUpConsumer(env: NodeJS.ProcessEnv, given: Kinds, listeners: r
   const kinds = mapKinds(given, prepared);
   const lanes = lanesOf(kinds);
   checkRuns(kinds);
-  // Earlier releases always had lane `primary`, so a list may name it although no kind uses it.
+  // The destination decides which kind has lane `primary`, so a list may name it although no kind uses it yet.
   const isSpare = (name: string) => name === PRIMARY_LANE && configuration.lanes.some(lanes.find);
   const unknown = configuration.lanes.filter((name) => !lanes.find(name) && !isSpare(name));
   if (unknown.length > 0)

@@ -25,7 +25,7 @@ export type StepRecord = Static<typeof StepRecord>;
 /** An attempt log entry. Writes are idempotent, because the first entry for each `attemptKey` wins. */
 export const AttemptRecord = Type.Object({
   message_id: Type.String({ pattern: `^${UUID_TEXT}$` }),
-  /** Absent from records written before release 1.3.0. */
+  /** Optional, because a record that waits in RabbitMQ or is already in the log may lack it. */
   kind: Type.Optional(Type.String()),
   cycle: Type.Integer({ minimum: 0, maximum: 2 ** 31 - 1 }),
   processing: Type.Object({

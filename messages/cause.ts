@@ -151,8 +151,9 @@ function causeOfOne(error: string): string {
   return applied(LISTS, causes.join(': ').replace(/\s+/g, ' ').trim());
 }
 
-/** Release 1.3.0's way of stripping values from an error. Its output must not change, because stored dead letters are grouped by its hash. */
-export const outlineOf = (errorMessage: string): string => tidied(keepingNames(errorMessage, NAMES));
+/** Strips the values from an error, but keeps more of its wording than `causeOf` does. */
+export const outlineOf = (errorMessage: string): string =>
+  keepingNames(errorMessage, NAMES).replace(/\s+/g, ' ').trim().slice(0, LONGEST).toWellFormed();
 
 function keepingNames(errorMessage: string, names: RegExp, withoutParameters = (text: string) => text): string {
   const kept: string[] = [];
@@ -169,21 +170,7 @@ function keepingNames(errorMessage: string, names: RegExp, withoutParameters = (
   );
 }
 
-/**
- * Returns the normalized error text for a stored dead letter. `key` is the hash that groups it with similar errors. If an older release
- * computed that hash, we use that release's normalization, so that the whole group shows the same text.
- */
-export function causeUnder(key: string, death: { reason: string; errorKind: string; errorMessage: string }): string {
-  const { reason, errorKind, errorMessage } = death;
-  // Before 1.3.0, the normalization also stripped identifiers and HTTP statuses.
-  const normalizations = [causeOf, outlineOf, (text: string) => tidied(withoutValues(text))];
-  const used = normalizations.find((one) => key === hashOf(`${reason}\n${errorKind}\n${one(errorMessage)}`));
-  return used && used !== causeOf ? used(cleanDescription(errorMessage)) : causeOf(errorMessage);
-}
-
-const tidied = (text: string): string => text.replace(/\s+/g, ' ').trim().slice(0, LONGEST).toWellFormed();
-
-function withoutValues(errorMessage: string, withoutParameters = (text: string) => text): string {
+function withoutValues(errorMessage: string, withoutParameters: (text: string) => string): string {
   let rest = errorMessage;
   if (QUOTES.test(rest)) {
     rest = rest.replace(QUOTED, '…').replace(SINGLE_QUOTED, '…').replace(SINGLE_QUOTED_CUT, '…');
@@ -196,7 +183,7 @@ function withoutValues(errorMessage: string, withoutParameters = (text: string) 
   return rest.replace(LONG_ID, '#').replace(NUMBER, '#');
 }
 
-/** Returns the UUID used to group dead letters by cause. */
+/** Returns the UUID used to group dead letters by cause. It is stored, so a change of `causeOf` needs a migration that computes it again. */
 export const causeKey = (reason: string, errorKind: string, errorMessage: string): string =>
   latestHashOf(`${reason}\n${errorKind}\n${latestCauseOf(errorMessage)}`);
 const latestHashOf = rememberingLast(hashOf);

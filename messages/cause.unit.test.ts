@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import { hashOf } from './body.ts';
-import { causeKey, causeOf, causeUnder } from './cause.ts';
+import { causeKey, causeOf } from './cause.ts';
 
 const causesOf = (messages: readonly string[]) => messages.map(causeOf);
 
@@ -226,28 +225,4 @@ test.each([
   ['status 4041', 'status #'],
 ])('a cause loses the values next to names: %s', (message, cause) => {
   expect(causeOf(message)).toBe(cause);
-});
-
-test('a key from before 1.3.0 is shown with the text that all of its letters share', () => {
-  const death = { reason: 'attempts_exhausted', errorKind: 'transient', errorMessage: 'status 401 for "ada"' };
-  const released = hashOf('attempts_exhausted\ntransient\nstatus # for …');
-  expect(causeUnder(released, death)).toBe('status # for …');
-  expect(causeUnder(causeKey(death.reason, death.errorKind, death.errorMessage), death)).toBe('status 401 for …');
-});
-
-test('a key of 1.6.0 is shown without the values that a library has added', () => {
-  const errorMessage = `update t set a = 1 - it violates constraint "c"\n - detail: Key (name)=(Ada) already exists.`;
-  const death = { reason: 'attempts_exhausted', errorKind: 'transient', errorMessage };
-  const cause = 'update t set a = # - it violates constraint "c" - detail: Key (name)=(…) already exists.';
-  const released = hashOf(`attempts_exhausted\ntransient\n${cause}`);
-  expect(causeUnder(released, death)).toBe('Failed query: update t: it violates constraint "c"');
-});
-
-test('a key of 1.3.0 keeps its text', () => {
-  const death = {
-    reason: 'attempts_exhausted',
-    errorKind: 'transient',
-    errorMessage: 'status 404 for cus_NffrFeUfNVxHib',
-  };
-  expect(causeUnder(hashOf(`attempts_exhausted\ntransient\n${death.errorMessage}`), death)).toBe(death.errorMessage);
 });

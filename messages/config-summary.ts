@@ -14,7 +14,7 @@ export interface KindSummary {
   lane: string;
   /** The options that all processes should agree on, each as JSON. */
   options: Record<string, string>;
-  /** Set for a kind from `deadLettersOf`, except by releases up to 1.6.0, which send its letters unchecked. */
+  /** Set for a kind from `deadLettersOf`. */
   checksHazards?: true;
 }
 
@@ -58,7 +58,6 @@ export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kind
     const lane = lanes.of(kind.name);
     const { ordered, deadBlocks, total, perGroup } = lanes.all.get(lane) ?? {};
     const { attempts, delays, backoff } = kind.retries ?? {};
-    const { dead, ...finished } = retentionOf(kinds, kind);
     const options = {
       name: kind.name,
       lane,
@@ -69,8 +68,7 @@ export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kind
         attempts ?? (kind.attemptsOf && 'function'),
         backoff ? { first: backoff.first, max: backoff.max } : delays,
       ],
-      // Without `keep.dead`, this must equal the summary of release 1.6.0.
-      keep: [{ ...finished, ...(dead < Infinity && { dead }) }, keptTimesOf(kinds, kind)],
+      keep: [retentionOf(kinds, kind), keptTimesOf(kinds, kind)],
       hide: kind.hide?.toSorted() ?? [],
     };
     const texts = Object.entries(options).map(([option, value]) => [option, JSON.stringify(value)] as const);
@@ -145,10 +143,7 @@ export function findMismatches(known: readonly KnownConfig[]): Mismatch[] {
       for (const kind of older.kinds) {
         const other = versionIn(newer, kind);
         if (!other || found.has(kind.name) || found.has(other.name)) continue;
-        // Another release may summarize more options, or fewer.
-        const options = Object.entries(kind.options).flatMap(([option, value]) =>
-          (other.options[option] ?? value) === value ? [] : option,
-        );
+        const options = Object.keys(kind.options).filter((option) => other.options[option] !== kind.options[option]);
         if (older.role === newer.role && older.schema !== newer.schema) options.push('?schema= in the URL');
         if (options.length > 0)
           found.set(kind.name, { kind: kind.name, options, sides: [older.processes, newer.processes], age: newer.age });

@@ -31,7 +31,9 @@ test('a follow-up is placed in the lane and group of its kind, and belongs to th
 
 test('every attempt gives a call the same ID, but another call, step, cycle, life or parent does not', () => {
   const idOf = (parent?: Partial<Message>, options?: FollowUpOptions) => collect(parent).send(mail, { to }, options);
-  const progressOf = (results: Record<string, unknown>) => ({ progress: { results, step: 'a', cycle: 0, attempt: 1 } });
+  const progressOf = (results: Record<string, unknown>) => ({
+    progress: { results, steps: ['a'], step: 'a', cycle: 0, attempt: 1 },
+  });
   expect([idOf({ attempt: 3 }), idOf(progressOf({ a: undefined }))]).toEqual([idOf(), idOf()]);
   const { send } = collect();
   const others = [{ cycle: 1 }, { life: 1 }, { messageId: crypto.randomUUID() }, progressOf({ a: null })];

@@ -68,8 +68,8 @@ export const DEFAULT_SYSTEM = 'application';
 export const FOLLOW_UP_SOURCE = 'follow-up';
 
 /**
- * Returns the ID that a key gives to a new message. The application and its handlers share their keys. Up to release 1.5.0, handlers had
- * their own, so the message may be stored under `alias` instead. See db/destination/functions/keys.sql.
+ * Returns the ID that a key gives to a new message. The application and its handlers share their keys. A follow-up may be stored
+ * under the key's other ID, `alias`, instead. See db/destination/functions/keys.sql.
  */
 export function idsOfKey(kind: string, key: string, system = DEFAULT_SYSTEM): { id: string; alias?: string } {
   const idIn = (system: string) => idOfKey({ system, kind, key });

@@ -21,14 +21,9 @@ export function keptResultOf(value: unknown, hide?: Hide, maskOfData?: Mask): Ke
   }
 }
 
-/**
- * Identifies the rules with which a result was written. It is negative for a kind with steps, so that consumers also revisit the results
- * in which release 1.5.0 has copied awaited outcomes.
- */
-export function hashOfRules({ hide = [], steps }: { hide?: Hide; steps?: unknown }): number {
-  const hash = hide.length === 0 ? 0 : 1 + parseInt(hashOf(hide.toSorted().join('\n')).slice(0, 7), 16);
-  return steps ? -1 - hash : hash;
-}
+/** Identifies the rules with which a result was written. */
+export const hashOfRules = ({ hide = [] }: { hide?: Hide }): number =>
+  hide.length === 0 ? 0 : 1 + parseInt(hashOf(hide.toSorted().join('\n')).slice(0, 7), 16);
 
 /** @internal Applies a changed `hide` to a stored result. Pass the parsed body and the progress of its message, if they still exist. */
 export const maskStoredResult = (json: string, hide: Hide, body: unknown, progress: Message['progress']): KeptResult =>

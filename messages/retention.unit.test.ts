@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest';
 import { type ConfigDefinition, copyOf, defineConfig, defineKind, Type } from '../index.ts';
 import { github } from '../plugins/webhooks/index.ts';
-import { summarize } from './config-summary.ts';
-import { lanesOf } from './lanes.ts';
 import { auditRetentionOf, checkRetention, keptTimesOf, expirationOf, hasRetention, retentionOf } from './retention.ts';
 import { learnKind } from './table-patterns.ts';
 
@@ -39,12 +37,6 @@ test('keep.dead also limits the copies in the broker, has the lower limit of the
   expect(() => checkRetention(kinds, {}, 'consumer')).toThrow('keep.dead is 1m, but an attempt can take 90s');
   const tables = { 'public.carts': { kind: copyOf({ keep: { dead: '7d' } }), deletes: 'keep' as const } };
   expect(() => defineConfig({ sources: { shop: { url: undefined, tables } } })).toThrow('does not apply to a copy');
-});
-
-test('the summary of a config only differs from that of release 1.6.0 if it has keep.dead', () => {
-  const summaryOf = (keep: object) => summarize(kindsWith(keep), lanesOf(kindsWith(keep))).kinds[0]?.options.keep;
-  expect(summaryOf({ stored: '1s' })).toBe('[{"stored":1000,"discarded":null},{"data":0,"result":0}]');
-  expect(summaryOf({ dead: '1s' })).toContain('"dead":1000');
 });
 
 test('the tables that a pattern matches get its retention', () => {

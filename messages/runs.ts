@@ -19,7 +19,7 @@ export const idOfSchedule = (kind: AnyKind, key: string): string =>
 
 /**
  * Returns the body from which the runs of a schedule are made, and throws a `BodyError` if the data is invalid. `id` is that of a keyed
- * schedule. It is part of `origin`, which an edit keeps in every release.
+ * schedule. It is part of `origin`, which an edit keeps.
  */
 export function templateOf(kind: AnyKind, data: unknown, id?: string): Buffer {
   const envelope = envelopeOf({ id: id ?? randomUUID(), source: SCHEDULE_SOURCE, data, scheduledAt: new Date(0) });

@@ -24,10 +24,8 @@ export function nextStep(kind: WithSteps | undefined, saved: Results | undefined
 }
 
 /** Returns the steps of the progress that the kind cannot account for. If there are any, continuing could skip a decision or repeat an effect. */
-export function unknownSteps(kind: WithSteps, progress: WithSteps & { results: Results; step: string }): string[] {
+export function unknownSteps(kind: WithSteps, { steps: written }: { steps: readonly string[] }): string[] {
   const { steps = [], formerSteps = {} } = kind;
-  // Releases up to 1.5.0 did not list their steps.
-  const written = progress.steps ?? [...new Set([...Object.keys(progress.results), progress.step])];
   // The result of one step must not count for another one that was merged with it.
   const isMerged = (name: string) =>
     written.some((other) => other !== name && currentStepName(kind, other) === formerSteps[name]);

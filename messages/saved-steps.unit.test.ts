@@ -18,11 +18,7 @@ test.each([
   ['a step that was merged into another', ['a', 'x', 'b'], { x: 'b' }, ['x']],
   ['a step with the name of a built-in property', ['a', 'toString'], {}, ['toString']],
 ])('the progress of a writer with %s', (_, steps, formerSteps, unknown) => {
-  expect(unknownSteps({ steps: ['a', 'b'], formerSteps }, { steps, results: { a: 1 }, step: 'a' })).toEqual(unknown);
-});
-
-test('the progress of release 1.5.0 names only the steps that have run', () => {
-  expect(unknownSteps({ steps: ['a', 'b'] }, { results: { a: 1, x: 2 }, step: 'y' })).toEqual(['x', 'y']);
+  expect(unknownSteps({ steps: ['a', 'b'], formerSteps }, { steps })).toEqual(unknown);
 });
 
 test('a saved step does not run again, even if it is now the last one and has another name', async () => {

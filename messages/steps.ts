@@ -111,8 +111,8 @@ export interface Progress {
   results: Readonly<Record<string, unknown>>;
   /** @internal The results of the steps that have waited, for which `results` has placeholders. Only set during an attempt. */
   waited?: Readonly<Record<string, WaitResult>>;
-  /** @internal All steps of the kind that saved this. Releases up to 1.5.0 omit them. */
-  steps?: readonly string[] | undefined;
+  /** @internal All steps of the kind that saved this. */
+  steps: readonly string[];
   /** The step that ran last. */
   step: string;
   /** The cycle and attempt in which a step last finished or was postponed. The current step's attempts are counted from there. */

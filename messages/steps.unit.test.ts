@@ -36,7 +36,7 @@ test('steps run in order and see earlier results; the last one returns the row, 
 
 test('attempts are counted from 1 for each step, and again after a redrive', () => {
   expect(nextAttempt({ cycle: 0, attempt: 0 }, undefined)).toBe(1);
-  const progress = { results: {}, step: 'book', cycle: 0, attempt: 3 };
+  const progress = { results: {}, steps: ['book'], step: 'book', cycle: 0, attempt: 3 };
   expect(nextAttempt({ cycle: 0, attempt: 3 }, progress)).toBe(1);
   expect(nextAttempt({ cycle: 0, attempt: 5 }, progress)).toBe(3);
   expect(nextAttempt({ cycle: 1, attempt: 0 }, progress)).toBe(1);
@@ -46,7 +46,7 @@ test('the record of an attempt names its step, even if another process writes th
   const content = readContent('trip', message(), kindsOf(trip));
   const first = { title: 'Porto', step: 'book', step_number: 1, steps: 3 };
   const second = { title: 'Porto', step: 'pack', step_number: 2, steps: 3, step_attempt: 3 };
-  const progress = { results: { book: 'a seat' }, step: 'book', cycle: 0, attempt: 1 };
+  const progress = { results: { book: 'a seat' }, steps: ['book'], step: 'book', cycle: 0, attempt: 1 };
   expect(recordedAttempt(content, undefined, { cycle: 0, attempt: 0 })).toEqual({ ...first, step_attempt: 1 });
   expect(recordedAttempt(content, progress, { cycle: 0, attempt: 3 })).toEqual(second);
   const kept = { content, progress, cycle: 0, attempt: 4 } as unknown as KeptMessage;

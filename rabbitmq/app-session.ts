@@ -30,7 +30,7 @@ export const connect = (url: string, { name, prefix, timeout }: { name: string; 
 
     async function address(messages: readonly Unrouted[], route: Route): Promise<Publication[]> {
       const intakeKey = await intakeKeyOf(route);
-      // Intake queues get no lists. If a member reused the key of a canceled message, a consumer of release 1.3.0 would drop it there.
+      // Intake queues get no lists, because their consumer reads a delivery's properties to see whether it reuses a canceled key.
       if (intakeKey !== undefined) return withKey(messages, intakeKey);
       // A lane may have no queue of its own, for example before any consumer has started.
       const lane = (await consumersOf(route.lane)) === undefined ? PRIMARY_LANE : route.lane;

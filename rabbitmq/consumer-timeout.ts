@@ -22,7 +22,7 @@ interface QueueDetails {
 
 /**
  * Returns configuration advice if the queue's consumer timeout may be too short. `longest` is the maximum time in ms that a delivery stays
- * unacknowledged. Queues declared by release 0.1.0, or on RabbitMQ before version 4, have no `x-consumer-timeout` of their own.
+ * unacknowledged. An existing queue may have no `x-consumer-timeout` of its own, and none has before RabbitMQ 4.
  */
 export async function adviseOnTimeout(
   { get, vhost }: Pick<Management, 'get' | 'vhost'>,

@@ -15,7 +15,7 @@ import { createPolicyCheck } from './policies.ts';
 import { delayedExchange, type Exchange, type Queue, TIMEOUT_ARGUMENT, type Topology } from './topology.ts';
 
 /**
- * Declares a topology. If an exchange or queue already exists with different arguments (from an older version, for example), uses it as is
+ * Declares a topology. If an exchange or queue already exists with different arguments, uses it as is
  * and logs how to replace it. A new queue is declared only once the cluster has enough nodes for all its members. Also warns about
  * under-replicated queues and policies that drop messages. Rejects with a `BrokerUnavailableError`.
  */
@@ -67,8 +67,8 @@ interface Part {
   /** Fails with 404 if the exchange or queue does not exist. */
   check: Declare;
   declare: Declare;
-  /** Declares the queue with an earlier release's arguments, which are still supported. */
-  declareReleased?: Declare;
+  /** Declares the queue without its timeout. An existing queue that lacks only this argument needs no warning. */
+  declareWithoutTimeout?: Declare;
 }
 
 const partsOf = ({ exchanges, queues }: Topology): Part[] => [
@@ -80,12 +80,11 @@ const partsOf = ({ exchanges, queues }: Topology): Part[] => [
   ...queues.map(({ name, arguments: shape }) => {
     const assert = (given: Queue['arguments']) => (channel: Channel) =>
       channel.assertQueue(name, { durable: true, arguments: given });
-    // Queues declared by release 0.1.0 have no timeout argument.
-    const { [TIMEOUT_ARGUMENT]: timeout, ...released } = shape;
+    const { [TIMEOUT_ARGUMENT]: timeout, ...others } = shape;
     return {
       ...{ name: `queue ${name}`, queue: name, check: (channel: Channel) => channel.checkQueue(name) },
       declare: assert(shape),
-      ...(timeout !== undefined && { declareReleased: assert(released) }),
+      ...(timeout !== undefined && { declareWithoutTimeout: assert(others) }),
     };
   }),
 ];
@@ -117,10 +116,10 @@ export const compareTopology = (connection: BrokerConnection, topology: Topology
 
 async function compare(
   connection: BrokerConnection,
-  { name, check, declare, declareReleased }: Part,
+  { name, check, declare, declareWithoutTimeout }: Part,
 ): Promise<Comparison> {
   if ((await refusalOf(connection, 404, check)) !== undefined) return { name, isMissing: true };
-  if (declareReleased && (await refusalOf(connection, 406, declareReleased)) === undefined)
+  if (declareWithoutTimeout && (await refusalOf(connection, 406, declareWithoutTimeout)) === undefined)
     return { name, isMissing: false };
   // Redeclaring an existing exchange or queue only checks that the arguments match.
   const difference = await refusalOf(connection, 406, declare);

@@ -17,7 +17,7 @@ export interface TableDescription {
 /** `sentAt` is a Unix timestamp in milliseconds. */
 export type SentDescription = TableDescription & { sentAt: number };
 
-/** Descriptions are sent in a ticket with this dummy message ID, so that older consumers ignore them. */
+/** Descriptions, heartbeats and probes are sent in tickets with this dummy message ID. */
 export const NO_MESSAGE = { id: '00000000-0000-0000-0000-000000000000', cycle: 0, attempt: 0 };
 
 export const publicationsOfDescription = (table: SentDescription, lane: string, user?: string): Publication[] =>

@@ -21,7 +21,7 @@ export const HEADERS = {
   misspelled: 'misspelled',
   /** Marks a ticket or copy that replaces a redelivery, so that the replacement is also treated as redelivered. */
   redelivered: 'redelivered',
-  /** Releases up to 1.1.0 set this on deliveries that have to run alone because their consumers crashed. */
+  /** Marks a delivery that has to run alone because its consumers crashed. Only those of releases up to 1.1.0 have it, and may still wait in RabbitMQ. */
   suspect: 'suspect',
   /** The original properties of a quarantined delivery, as JSON. */
   original: 'original',

@@ -11,7 +11,7 @@ interface Heartbeat {
   at: number;
 }
 
-/** Heartbeats are sent as tickets to an intake queue. That queue is consumed even while its lane is paused, and older consumers ignore any tickets in it. */
+/** Heartbeats are sent as tickets to an intake queue, which is consumed even while its lane is paused. */
 export const publicationOfHeartbeat = (
   { source, at }: Heartbeat,
   expiration: number,

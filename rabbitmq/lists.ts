@@ -7,7 +7,6 @@ import type { Publication } from './publisher.ts';
 
 export type Unrouted = Omit<Publication, 'routingKey'>;
 
-/** The SQL function `replace_canceled` reads this field too. It expects it at the end of the body, with `issued` first. */
 const OWN_HEADERS = 'ingestion:headers';
 /** An upper bound for the bytes that a list adds to each member. */
 const OVERHEAD = 200;

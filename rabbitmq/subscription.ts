@@ -335,7 +335,7 @@ export async function createSubscription(
 }
 export type Subscription = Awaited<ReturnType<typeof createSubscription>>;
 
-/** Never change this value. All consumers of an ordered queue must use the same prefetch limit, even across releases. */
+/** Never change this value. All consumers of an ordered queue must use the same prefetch limit, also during a deploy. */
 const ORDERED_PREFETCH = 400;
 
 /**

@@ -84,7 +84,7 @@ export const describeError = (thrown: unknown): string =>
         : outer + (outer.includes('\n') || outer.length > LONG_MESSAGE ? CAUSED_BY : ': ') + inner,
     );
 
-/** Removes added values from a description that an older release or another program has written. */
+/** Removes added values from a stored description, which another program may have written. */
 export const cleanDescription = (text: string): string =>
   text
     .split(CAUSED_BY)

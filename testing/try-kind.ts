@@ -360,7 +360,7 @@ function messageOf(kind: AnyKind, data: unknown, options: TryOptions): Message {
       return { ...newMessage({ ...arrived, body: () => undefined }, { kind, deletion }), attempt: attempt - 1 };
     }
     const body = bodyOf(kind, messageId, data, options);
-    const progress = results && { results, step: '', cycle: 0, attempt: 0 };
+    const progress = results && { results, steps: kind.steps ?? [], step: '', cycle: 0, attempt: 0 };
     return { ...newMessage({ ...arrived, body: () => body }), attempt: attempt - 1, progress };
   } catch (error) {
     if (!(error instanceof BodyError)) throw error;

@@ -63,7 +63,7 @@ async function acceptMessages(raws: readonly ConsumeMessage[], context: Commands
   if (next < raws.length) await acceptDeliveries(raws.slice(next), context, read);
 }
 
-/** Resolves with the IDs that a command acts on. Release 1.5.0 may have stored a message under each ID of a key. */
+/** Resolves with the IDs that a command acts on. A message may be stored under each ID of a key. */
 async function targetsOf(command: Command, { pool }: CommandsContext): Promise<string[]> {
   const { id, alias } = 'id' in command ? command : idsOfKey(command.kind, command.key, command.system);
   if (alias !== undefined && (await findExisting(pool, [alias])).length === 0) return [id];

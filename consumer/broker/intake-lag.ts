@@ -85,7 +85,7 @@ interface Marker {
   localTime: number;
 }
 
-/** Markers are tickets, which consumers of all releases skip in an intake queue. A consumer recognizes its own by their random ID. */
+/** Markers are tickets, which consumers skip in an intake queue. A consumer recognizes its own by their random ID. */
 function createMarkers(lane: string, { lanes, publish }: LagContext) {
   const messageId = randomUUID();
   const [kind] = lanes.orderedIn(lane);

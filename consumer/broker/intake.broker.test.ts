@@ -204,7 +204,7 @@ for (const { title, broker: given } of eachBroker()) {
       const publisher = createPublisher(url, { timeout: 180_000 });
       onTestFinished(() => publisher.close());
 
-      // The permissions are limited to the queues of release 1.2.0.
+      // The permissions leave out the intake queues.
       const limited = await createSourceUser(broker, url);
       const { pathname, username } = new URL(limited);
       const permissions = { configure: '^(?!intake)', write: '^(?!intake)', read: '^(?!intake)' };

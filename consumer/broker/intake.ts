@@ -48,7 +48,7 @@ export async function openIntakes(
   const wanted = served.filter(({ name }) => required.includes(name) || name === PRIMARY_LANE || earlier.has(name));
   const opened = wanted.map(async (lane) => {
     const run = await openIntake(lane, { ...context, reply }, closers).catch((error: unknown) => {
-      // Tolerate a 403 on unordered lanes: the RabbitMQ user's permissions may cover only the queues that earlier releases used.
+      // Tolerate a 403 on unordered lanes: they work without an intake queue, so the RabbitMQ user's permissions may leave it out.
       if (required.includes(lane.name) || replyCodeOf(error) !== 403) throw error;
       const queue = realName(configuration.rabbitmq, intakeQueue(lane.name));
       logger.warn(

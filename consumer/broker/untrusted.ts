@@ -90,7 +90,7 @@ export async function setAsideUntrusted({ raw, members }: Delivery, { pool, hold
   return [...kept, ...letters.map(({ messageId }) => ({ messageId, cycle: 0, attempt: 0 }))];
 }
 
-/** Consumers of all releases dead-letter a body with `refused_by_source`, also after a redrive. */
+/** Consumers dead-letter a body with `refused_by_source`, also after a redrive. */
 function letterOf(kind: string, fields: Record<string, unknown>, original: Original, user: string | undefined) {
   const reason =
     user === undefined

@@ -134,7 +134,7 @@ function newestOf(members: readonly Member[]): Message | undefined {
 }
 
 /**
- * Whether two versions have the same content. Messages published before release 1.2.0 are unversioned, and count as the same until their
+ * Whether two versions have the same content. A message that was stored without a version counts as the same until its
  * source row changes. A version that predates a requested rerun always counts as different.
  */
 export const isSameVersion = ({ version, kind }: KeptMessage, arrived: Message): boolean =>

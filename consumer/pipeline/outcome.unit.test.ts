@@ -30,7 +30,7 @@ test('a message is attempted five times and then dead-lettered under its title',
   expect(decide(after(4), error, 77)).toEqual({ state: 'waiting', delay: 77, error });
   expect(decide(after(5), error, 77)).toEqual(dead);
   // Each step has its own attempts.
-  const progress = { results: {}, step: 'one', cycle: 0, attempt: 4 };
+  const progress = { results: {}, steps: ['one'], step: 'one', cycle: 0, attempt: 4 };
   expect(decide(after(5, progress), error)).toMatchObject({ state: 'waiting', delay: 1_000 });
 });
 

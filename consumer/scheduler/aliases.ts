@@ -6,7 +6,7 @@ import type { Extension } from '../pipeline/extension.ts';
 import { idOf, type Member } from '../pipeline/feed.ts';
 import { type CanceledContext, replaceCanceledJobs } from './canceled.ts';
 
-/** An outbox and the publishers of release 1.5.0 send no alias, but the destination may have recorded it. */
+/** A message with a key may come without its alias, as from an outbox, but the destination may have recorded it. */
 const mayHaveAlias = ({ message, alias }: Member): boolean =>
   message !== undefined &&
   (alias !== undefined || message.source === FOLLOW_UP_SOURCE || message.source.startsWith(KEYED_PREFIX));

@@ -277,7 +277,7 @@ test('a parent waits for the unique job that has replaced its child, and canceli
   expect(parent.seen).toMatchObject([{ name: 'b', timedOut: false, outcomes: [{ id, state: 'stored' }] }]);
 });
 
-test('a wait follows a replacement that an earlier release has already reviewed', async () => {
+test('a wait follows a replacement that its review has missed', async () => {
   const parent = parentOf((key) =>
     waitFor(
       [debouncedChild, approval].map((kind) => ({ kind, key })),

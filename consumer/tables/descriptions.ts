@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import pLimit from 'p-limit';
+import { registerKinds } from '../../db/destination/kinds.ts';
 import { registerLanes } from '../../db/destination/lanes.ts';
 import { readOrigin } from '../../db/destination/messages/bodies.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
@@ -208,7 +209,13 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
       await refresh(descriptions.map(({ kind }) => kind));
       const { size } = kinds;
       if (size === registered) return;
-      const grown = new Set([...kinds.values()].flatMap(({ name, matched }) => (matched ? lanes.of(name) : [])));
+      const found = [...kinds.values()].flatMap(({ name, matched }) => (matched ? { name, lane: lanes.of(name) } : []));
+      const grown = new Set(found.map(({ lane }) => lane));
+      // A consumer that lacks the pattern only passes on the rows of registered kinds. The next confirmation marks them as served.
+      await registerKinds(
+        pool,
+        found.map((kind) => ({ ...kind, ordered: false, isServed: false })),
+      );
       await registerLanes(
         pool,
         [...grown].map((name) => ({ name, kinds: lanes.kindsIn(name) })),

@@ -109,7 +109,7 @@ test('what a removed kind has kept expires by its last keep, however long ago it
   expect(await after('29 days')).toEqual(['to ana']);
   expect(await after('31 days')).toEqual([]);
 
-  // Release 1.6.0 forgets a config after a week.
+  // A kind without a summary gets a week.
   await openLaneOf(kindsWith())([mail()]);
   await pool.query('delete from ingestion.configs');
   expect(await after('6 days')).toEqual(['ana', 'to ana']);

@@ -1,4 +1,4 @@
-import { glanceAtConfigs, readConfigs, readSummaries } from '../../db/destination/configs.ts';
+import { readConfigs, readSummaries } from '../../db/destination/configs.ts';
 import { expireKept, type KeptSet, maskResults, readKeptSets } from '../../db/destination/messages/kept.ts';
 import { type Pool, withClient } from '../../db/pool.ts';
 import { hiddenIn, keptTimeIn, lastWith, versionIn } from '../../messages/config-summary.ts';
@@ -45,15 +45,14 @@ async function keptTimeOfOther(pool: Pool, { kind, part }: KeptSet): Promise<num
   const config = lastWith(all, kind);
   const last = config && versionIn(config, { names: [kind] });
   if (last) return keptTimeIn(last, part);
-  // Summaries lack the kinds that patterns create, and those that an earlier release has removed or is running.
-  if ((await glanceAtConfigs(pool)).hasUnknown) return Infinity;
+  // Summaries lack the kinds that patterns create, and a removed kind may have no summary.
   return Math.max(WEEK, ...all.flatMap(({ kinds }) => kinds.map((one) => keptTimeIn(one, part))));
 }
 
 /** Spares the results of a config that hides at least as much. Otherwise, two versions would keep rewriting each other's results. */
-async function needsMasking(pool: Pool, { hide = [], steps }: AnyKind, hash: number): Promise<boolean> {
-  if (hide.length === 0) return steps !== undefined && hash >= 0;
+async function needsMasking(pool: Pool, { hide = [] }: AnyKind, hash: number): Promise<boolean> {
+  if (hide.length === 0) return false;
   const covers = (other: readonly string[]) =>
-    hash === hashOfRules({ hide: other, steps }) && hide.every((field) => other.includes(field));
+    hash === hashOfRules({ hide: other }) && hide.every((field) => other.includes(field));
   return !covers(hide) && !(await readConfigs(pool)).flatMap(({ kinds }) => kinds.map(hiddenIn)).some(covers);
 }

@@ -24,7 +24,6 @@ export function otherConfigsTask(
 ): Task {
   let seen: string | null = null;
   let passesLeft = 0;
-  let hadUnknown = false;
   let isSettled = false;
 
   const moves = (config: KnownConfig, kind: AnyKind) =>
@@ -36,7 +35,7 @@ export function otherConfigsTask(
     const names = [...kinds.values()].flatMap((kind) => {
       const others = configs.filter((config) => moves(config, kind));
       const isOurs = served.includes(lanes.of(kind.name)) && !others.some(isRunning);
-      return isOurs && (hadUnknown || others.length > 0) ? namesOf(kind) : [];
+      return isOurs && others.length > 0 ? namesOf(kind) : [];
     });
     if (names.length === 0) return true;
     await register(stop);
@@ -44,12 +43,11 @@ export function otherConfigsTask(
   }
 
   async function runOnce(stop: AbortSignal): Promise<void> {
-    const { stamp, hasUnknown, hasPauses } = await glanceAtConfigs(pool);
-    if (stamp !== seen || hasUnknown) passesLeft = PASSES;
+    const { stamp, hasPauses } = await glanceAtConfigs(pool);
+    if (stamp !== seen) passesLeft = PASSES;
     seen = stamp;
-    hadUnknown = hasUnknown || (hadUnknown && passesLeft > 0);
     if (passesLeft > 0) await rules.watchOthers();
-    if (passesLeft > 0 && !hasUnknown && (await collect(stop))) passesLeft -= 1;
+    if (passesLeft > 0 && (await collect(stop))) passesLeft -= 1;
     if (hasPauses) await refreshPauses(pool);
     isSettled = passesLeft === 0 && !hasPauses;
   }

@@ -4,7 +4,7 @@ import { otherKindError, type Target } from '../../messages/outcome.ts';
 import { bindClient, type SqlClient, textsIn } from '../foreign-client.ts';
 import { isDestination } from './send-in.ts';
 
-/** Release 1.5.0 may have stored a message under each ID of a key. This cancels both, and returns the answer that matters most. */
+/** A message may be stored under each ID of a key. This cancels both, and returns the answer that matters most. */
 const IN_DESTINATION = `
   select (array_agg(answer order by answer = 'unknown', answer = 'accepted'))[1]
     from unnest(string_to_array($1::text, ' ')) as id, ingestion.cancel_in(id::uuid, ${textsIn('$2')}) as answer`;

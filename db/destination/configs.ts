@@ -64,20 +64,17 @@ export async function learnHiddenFields(database: Database, { hiddenByOthers }: 
   }
 }
 
-/** SQL for whether a process of release 1.5.0 is running, whose config we cannot see. */
-export const HAS_UNKNOWN_CONFIG = `exists (select from ${RUNNING} where config is null)`;
-
 export const GLANCE = `
   select string_agg(concat(id, case when not exists (select from ${RUNNING} where config = c.id) then seen_at end), '' order by id) as stamp,
-         ${HAS_UNKNOWN_CONFIG} as "hasUnknown",
          exists (select from ingestion.pauses where lanes <> '{}') or exists (select from ingestion.lanes where paused_at is not null) as "hasPauses"
     from ingestion.configs c`;
 
 /** A cheap check for changes. `stamp` changes when a config starts or stops being used, even if it does both between two calls. */
 export async function glanceAtConfigs(pool: Pool) {
-  const [row = { stamp: null, hasUnknown: false, hasPauses: false }] = await rowsOf<
-    Record<'hasUnknown' | 'hasPauses', boolean> & { stamp: string | null }
-  >(pool, GLANCE);
+  const [row = { stamp: null, hasPauses: false }] = await rowsOf<{ stamp: string | null; hasPauses: boolean }>(
+    pool,
+    GLANCE,
+  );
   return row;
 }
 

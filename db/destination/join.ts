@@ -64,7 +64,7 @@ export function createJoin(options: JoinOptions, host: Host) {
       };
       const refusal = !last && refusalOf(summary, await readConfigs(client));
       if (refusal) throw new ConfigConflictError(refusal);
-      // A pause from an earlier release belongs to the kinds that had the lane before this config came.
+      // A pause that was written directly to a lane belongs to the kinds that had it before this config came.
       await applyPauses(client);
       await list(client, { lanes: wanted ? lanes.select(wanted) : [], config: await saveConfig(client, summary) });
       await applyPauses(client);

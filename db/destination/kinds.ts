@@ -69,11 +69,8 @@ export const hasEarlySenders = (pool: Pool, names: readonly string[]): Promise<b
     [names],
   );
 
-/** Also reads `lanes`, because releases up to 1.3.0 register kinds only in that table. */
 export const readKinds = (pool: Pool): Promise<RegisteredKind[]> =>
   rowsOf(
     pool,
-    `select name, lane, ordered, (served_at > now() - interval '${3 * CONFIRM_INTERVAL} ms') is true as "isServed" from ingestion.kinds
-     union all
-     select kind, name, false, false from ingestion.lanes, unnest(kinds) as kind where kind not in (select name from ingestion.kinds)`,
+    `select name, lane, ordered, (served_at > now() - interval '${3 * CONFIRM_INTERVAL} ms') is true as "isServed" from ingestion.kinds`,
   );

@@ -1,7 +1,7 @@
 import type pg from 'pg';
 import { escapeUnicode } from '../../messages/failure.ts';
 import { hasBroker, type Kinds } from '../../messages/message-kind.ts';
-import { comparePrimary, type Lanes, lanesOf, PRIMARY_LANE } from '../../messages/lanes.ts';
+import { comparePrimary, type Lanes, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { lacksCharacter } from '../errors.ts';
 import { type Pool, type PoolClient, rowsOf } from '../pool.ts';
 
@@ -62,15 +62,12 @@ export async function checkPrimaryKind(
   client: Pool | pg.Client,
   kinds: Kinds,
 ): Promise<ReturnType<typeof comparePrimary>> {
-  const text = 'select primary_kind as recorded, kinds[1] as first from ingestion.lanes where name = $1';
-  const [lane] = (await client.query<Record<'recorded' | 'first', string | null>>(text, [PRIMARY_LANE])).rows;
-  // Earlier releases did not record the primary kind. If the first kind stored for the primary lane has since moved to another lane, assume
-  // that it was the primary kind.
-  const left = lane?.first && lanesOf(kinds).of(lane.first) !== PRIMARY_LANE ? lane.first : undefined;
-  return comparePrimary(lane?.recorded ?? left, kinds);
+  const text = 'select primary_kind as recorded from ingestion.lanes where name = $1';
+  const [lane] = (await client.query<{ recorded: string | null }>(text, [PRIMARY_LANE])).rows;
+  return comparePrimary(lane?.recorded ?? undefined, kinds);
 }
 
-/** Records the primary kind. Resolves with a warning if it changed unintentionally. Call before `registerLanes`. */
+/** Records the primary kind. Resolves with a warning if it changed unintentionally. */
 export async function registerPrimaryKind(pool: Pool, kinds: Kinds): Promise<string | undefined> {
   if (!hasBroker(kinds)) return undefined;
   const { name, warning } = await checkPrimaryKind(pool, kinds);

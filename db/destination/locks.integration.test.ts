@@ -1,4 +1,4 @@
-import { afterAll, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeEach, expect, test } from 'vitest';
 import { createLogger } from '../../runtime/logger.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
@@ -53,18 +53,4 @@ test('a transaction keeps its lock beyond the expiry, and does not block renewal
     }),
   );
   expect(result).toBe('ran');
-});
-
-test('no transaction runs while a process of release 1.5.0 holds the lock', async () => {
-  const older = await other.connect();
-  onTestFinished(() => older.release(true));
-  const olderLocks = () => hasRow(older, `select where pg_try_advisory_lock(hashtextextended('a', 0))`);
-  const seen: unknown[] = [];
-  await withLock(pool, 'a', async (lock) => {
-    seen.push(await lock.transaction(olderLocks));
-    await eventually(async () => expect(await olderLocks()).toBe(true));
-    seen.push(await lock.transaction(ran));
-  });
-  expect(seen).toEqual([false]);
-  expect(await withLock(pool, 'a', ran)).toBeUndefined();
 });

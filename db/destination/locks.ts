@@ -19,8 +19,6 @@ export interface Lock {
   transaction: <T>(work: (client: PoolClient) => Promise<T>) => Promise<T>;
 }
 
-/** Releases up to 1.5.0 hold an exclusive advisory lock instead of the row. */
-const EXCLUDES_OLDER = 'pg_try_advisory_xact_lock_shared(hashtextextended($1, 0))';
 const EXPIRY = `clock_timestamp() + $3 * interval '1 ms'`;
 
 /** Also deletes locks that were abandoned long ago. Counting `expired` makes the delete run before the insert. */
@@ -30,19 +28,16 @@ const TAKE = `
       select name from ingestion.locks where expires_at < now() and (name = $1 or expires_at < now() - interval '1 day') for update skip locked))
     returning name
   )
-  insert into ingestion.locks select $1, $2, ${EXPIRY} where (select count(*) from expired) >= 0 and ${EXCLUDES_OLDER}
+  insert into ingestion.locks select $1, $2, ${EXPIRY} where (select count(*) from expired) >= 0
       on conflict do nothing returning name`;
-const RENEW = `update ingestion.locks set expires_at = ${EXPIRY} where name = $1 and owner = $2 and ${EXCLUDES_OLDER}`;
+const RENEW = `update ingestion.locks set expires_at = ${EXPIRY} where name = $1 and owner = $2`;
 /** This row lock prevents a takeover, but not a renewal. */
-const CHECK = `select from ingestion.locks where name = $1 and owner = $2 and ${EXCLUDES_OLDER} for key share`;
+const CHECK = 'select from ingestion.locks where name = $1 and owner = $2 for key share';
 const RELEASE = 'delete from ingestion.locks where name = $1 and owner = $2';
 
 /**
  * Runs `work` under a lock. Resolves with undefined if another process holds the lock, or interrupts `work` by taking it. Taking a lock is a
  * write, so first check that there is something to do.
- *
- * Releases up to 1.5.0 are excluded only during checked transactions. They can work unnoticed in between, so a transaction must not rely on
- * what was read before it.
  */
 export async function withLock<T>(pool: Pool, name: string, work: (lock: Lock) => Promise<T>): Promise<T | undefined> {
   const own = [name, randomUUID()];

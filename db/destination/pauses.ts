@@ -1,11 +1,11 @@
 // A pause belongs to kinds, and a lane is paused for as long as a paused kind could run in it. Consumers and polls only read the result,
-// `lanes.paused_at`. Earlier releases and SQL scripts also write that column, so a change there pauses or resumes the lane's kinds.
+// `lanes.paused_at`. `recovery pause-copy` and SQL scripts also write that column, so a change there pauses or resumes the lane's kinds.
 import { isDeepStrictEqual } from 'node:util';
 import { isRunning, type KindSummary, overlap } from '../../messages/config-summary.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { type Database, hasRow, type Pool, type PoolClient, rowsOf } from '../pool.ts';
 import { writeAudit } from './access/users.ts';
-import { HAS_UNKNOWN_CONFIG, readConfigs, withConfigsLocked } from './configs.ts';
+import { readConfigs, withConfigsLocked } from './configs.ts';
 import { type LaneState, readLanes } from './lanes.ts';
 
 interface Pause {
@@ -28,14 +28,13 @@ interface State {
   lanes: StoredLane[];
   /** The kinds of all running processes. */
   running: KindSummary[];
-  hasUnknown: boolean;
   now: string;
 }
 
 async function readState(database: Database): Promise<State> {
   const [stored] = await rowsOf<Omit<State, 'running'>>(
     database,
-    `select to_json(array(select p from ingestion.pauses p)) as pauses, ${HAS_UNKNOWN_CONFIG} as "hasUnknown", to_json(now()) as now,
+    `select to_json(array(select p from ingestion.pauses p)) as pauses, to_json(now()) as now,
             coalesce(json_agg(l order by name), '[]') as lanes
        from (select name, paused_at, paused_by, kinds,
                     array(select unnest(kinds) except select k.name from ingestion.kinds k where k.lane <> s.name and paused_at is not null) as current
@@ -48,9 +47,9 @@ async function readState(database: Database): Promise<State> {
 const sorted = (names: readonly string[]) => [...new Set(names)].sort();
 
 /** The running configs know best which kinds a lane has, because the stored list may be from a deploy that was rolled back. */
-function namesIn(lane: string, listed: readonly string[], { running, hasUnknown }: State): string[] {
+function namesIn(lane: string, listed: readonly string[], { running }: State): string[] {
   const names = running.flatMap((kind) => (kind.lane === lane ? kind.names : []));
-  return names.length > 0 && !hasUnknown ? names : [...names, ...listed];
+  return names.length > 0 ? names : [...listed];
 }
 
 /** Returns the stored pauses, after the changes that others have made directly to the lanes. */
@@ -76,7 +75,7 @@ async function follow(database: Database, pauses: readonly Pause[], state: State
       ...state.lanes.flatMap(({ name, kinds }) => (overlap(namesIn(name, kinds, state), names) ? name : [])),
     ];
     for (const former of pause.lanes.filter((lane) => !lanes.includes(lane)))
-      if (state.hasUnknown || (versions.length > 0 && (await waitsIn(database, former, names)))) lanes.push(former);
+      if (versions.length > 0 && (await waitsIn(database, former, names))) lanes.push(former);
     const same = followed.find((other) => overlap(other.names, names));
     if (same)
       Object.assign(same, { names: sorted([...same.names, ...names]), lanes: sorted([...same.lanes, ...lanes]) });

@@ -12,6 +12,7 @@ import type { Functions, OwnSchema } from '../schema/description.ts';
 import { findUnsuitable } from '../server-settings.ts';
 import { FUNCTION_VERSIONS } from './function-versions.ts';
 import { FIRST_MIGRATION, readTablesInPublic } from './migrations/public-schema.ts';
+import { findRewrites } from './migrations/rewrites.ts';
 import { findTableSteps, tableExists } from './sinks/table.ts';
 import { beginUpgrade } from './upgrade.ts';
 
@@ -69,6 +70,7 @@ async function findSteps(client: pg.Client, kinds: Kinds): Promise<Steps> {
   const steps: Step[][] = [await findOwnSteps(client, own)];
   // Until our tables have moved, the migrations of kinds are listed in schema `public`.
   const run = new Set([...(await listRun(client, SCHEMA)), ...(inPublic.run.has(FIRST_MIGRATION) ? inPublic.run : [])]);
+  steps.push(...findRewrites(client, run).map((step) => [step]));
   const folders = new Set<string>();
   for (const kind of kinds.values()) steps.push(...(await findStepsOfKind(client, kind, run, folders)));
   return steps.filter(({ length }) => length > 0);

@@ -40,7 +40,6 @@ CREATE INDEX arrivals_by_stream ON ingestion.arrivals USING btree (lane COLLATE 
 CREATE INDEX arrivals_by_xid ON ingestion.arrivals USING btree (lane COLLATE "POSIX", xid) WHERE (xid IS NOT NULL);
 CREATE TRIGGER label_changed BEFORE UPDATE ON ingestion.arrivals FOR EACH ROW EXECUTE FUNCTION ingestion.label_entry();
 CREATE TRIGGER label_new BEFORE INSERT ON ingestion.arrivals FOR EACH ROW WHEN ((new.stream IS NULL)) EXECUTE FUNCTION ingestion.label_entry();
-CREATE TRIGGER refuse_older_releases AFTER INSERT ON ingestion.arrivals REFERENCING NEW TABLE AS new_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.refuse_older_releases();
 
 CREATE TABLE ingestion.audit (
   id bigint NOT NULL GENERATED ALWAYS AS IDENTITY, at timestamp with time zone NOT NULL DEFAULT clock_timestamp(),
@@ -131,7 +130,6 @@ CREATE TABLE ingestion.follow_ups (
 );
 CREATE INDEX follow_ups_by_alias ON ingestion.follow_ups USING btree (alias) WHERE (alias IS NOT NULL);
 CREATE INDEX follow_ups_of_parent ON ingestion.follow_ups USING btree (parent_id, cycle, attempt, call);
-CREATE TRIGGER drop_repeated BEFORE INSERT ON ingestion.follow_ups FOR EACH ROW WHEN ((current_setting('ingestion.knows_aliases'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION ingestion.drop_repeated_follow_up();
 
 CREATE TABLE ingestion.forgotten (
   kind text NOT NULL, source text NOT NULL, state text NOT NULL, attempt integer, reason text, messages bigint NOT NULL,
@@ -396,12 +394,11 @@ CREATE TABLE ingestion.process_reports (
 
 CREATE TABLE ingestion.processes (
   id uuid NOT NULL, process text NOT NULL, has_broker boolean NOT NULL, lanes text[] NOT NULL,
-  seen_at timestamp with time zone NOT NULL, format integer, backend integer, backend_start timestamp with time zone,
-  config uuid, started_at timestamp with time zone NOT NULL DEFAULT now(),
+  seen_at timestamp with time zone NOT NULL, format integer, config uuid,
+  started_at timestamp with time zone NOT NULL DEFAULT now(),
   CONSTRAINT processes_pkey PRIMARY KEY (id),
   CONSTRAINT needs_release_2_or_later CHECK (((format IS NOT NULL) AND (format >= 11)))
 );
-CREATE TRIGGER admit_older_consumer BEFORE INSERT OR UPDATE OF seen_at ON ingestion.processes FOR EACH ROW WHEN (((new.format IS NULL) AND (new.process ~~ 'consumer %'::text))) EXECUTE FUNCTION ingestion.admit_older_consumer();
 
 CREATE TABLE ingestion.queue_readers (
   source text NOT NULL, reader uuid NOT NULL, until timestamp with time zone NOT NULL,
@@ -609,7 +606,6 @@ CREATE SEQUENCE ingestion.sequences_intact INCREMENT 1 MINVALUE 1 MAXVALUE 92233
 
 ALTER TABLE ingestion.arrivals ENABLE ALWAYS TRIGGER label_changed;
 ALTER TABLE ingestion.arrivals ENABLE ALWAYS TRIGGER label_new;
-ALTER TABLE ingestion.arrivals ENABLE ALWAYS TRIGGER refuse_older_releases;
 ALTER TABLE ingestion.messages ENABLE ALWAYS TRIGGER count_changed;
 ALTER TABLE ingestion.messages ENABLE ALWAYS TRIGGER count_new;
 ALTER TABLE ingestion.sends ENABLE ALWAYS TRIGGER accept_sent;

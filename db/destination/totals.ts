@@ -185,8 +185,8 @@ export const forgetReceived = (pool: Pool, source: string): Promise<void> =>
     await client.query('delete from ingestion.received_totals where source = $1', [source]);
   });
 
-/** Transactions of release 1.4.0 lock the slots 0 to 7, and a fold should not wait for them. */
-const MERGED_SLOT = '8';
+/** Each writing transaction has its own negative slot. A fold merges those into this one. */
+const MERGED_SLOT = '0';
 const SUMS_OF_CALLS = `
   select source, sum(received), sum(duplicates), sum(ignored),
          ${topTypesOf('select e.* from calls s, jsonb_each_text(s.ignored_types) e where s.source = c.source')}

@@ -53,9 +53,10 @@ test('doctor and MIGRATE=off name lost views, sequences and triggers, and migrat
     'sequence ingestion.sequences_intact is missing': 'drop sequence ingestion.sequences_intact',
     'accept_sent on ingestion.sends is missing': 'drop trigger accept_sent on ingestion.sends',
     'no_truncate on ingestion.messages is disabled': 'alter table ingestion.messages disable trigger user',
-    'drop_repeated on ingestion.follow_ups is disabled':
-      'alter table ingestion.follow_ups enable replica trigger drop_repeated',
-    'label_new on ingestion.arrivals has lost "enable always"': 'alter table ingestion.arrivals enable trigger user',
+    'label_changed on ingestion.arrivals is disabled':
+      'alter table ingestion.arrivals enable replica trigger label_changed',
+    'label_new on ingestion.arrivals has lost "enable always"':
+      'alter table ingestion.arrivals enable trigger label_new',
   };
   const views = () => valuesOf(`select definition from pg_views where schemaname = 'ingestion' order by viewname`);
   const before = await views();

@@ -151,7 +151,7 @@ test('a new system without a broker has no lane primary, and keeps its lanes whe
   expect(await system.values('select distinct lane from ingestion.messages order by 1')).toEqual(['hooks', 'mail']);
 });
 
-test('a kind that release 1.5.0 has in lane primary stays there, with its pause and its limit', async () => {
+test('a kind that the destination has in lane primary stays there, with its pause and its limit', async () => {
   const system = await setUp();
   await system.pool.query(`
     insert into ingestion.lanes (name, kinds, primary_kind, paused_at, concurrency) values ('primary', '{hooks}', 'hooks', now(), 1);

@@ -35,16 +35,17 @@ test('unreleased migrations index existing tables with "create index concurrentl
   expect(blocking).toEqual([]);
 });
 
-// A lock that is requested later loses the deadlock with every running process that has already waited for a second.
-test('each transaction of the upgrade first locks every existing table that it alters', () => {
-  const files = unreleased.filter((file) => file.startsWith('db/destination/migrations/')).sort();
-  const all = files.map((file) => withoutComments(readFileSync(file, 'utf8'))).join('\n');
-  for (const text of all.split(/create (?:unique )?index concurrently/)) {
+// A lock that is requested later loses the deadlock with every sender that has already waited for a second.
+test('each migration of the upgrade first locks every existing table that it alters', () => {
+  for (const file of unreleased.filter((one) => one.startsWith('db/destination/migrations/'))) {
+    const text = withoutComments(readFileSync(file, 'utf8'));
     const tablesAfter = (words: string) => text.match(new RegExp(`(?<=${words} )[\\w.]+`, 'g')) ?? [];
     const [opening = ''] = text.split('alter table');
     const locked = /lock table ([^;]+?)(?: in [a-z ]+ mode)?;/.exec(opening)?.[1]?.split(/,\s*/) ?? [];
-    const safe = new Set([...locked, ...tablesAfter('create (?:unlogged )?table')]);
-    expect(tablesAfter('alter table').filter((table) => !safe.has(table))).toEqual([]);
+    // `beginUpgrade` locks the table of processes.
+    const safe = new Set(['ingestion.processes', ...locked, ...tablesAfter('create (?:unlogged )?table')]);
+    const unsafe = tablesAfter('alter table').filter((table) => !safe.has(table));
+    expect(unsafe, file).toEqual([]);
   }
 });
 

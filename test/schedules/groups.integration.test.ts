@@ -1,6 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { insertRuns } from '../../db/destination/scheduler/schedules.ts';
-import { moveMessages } from '../../db/destination/scheduler/regroup.ts';
 import { inTransaction } from '../../db/pool.ts';
 import { defineKind, type HandlerContext, InvalidMessageError, scheduleIn, sendIn, Type } from '../../index.ts';
 import { idOfSchedule, runOf, templateOf } from '../../messages/runs.ts';
@@ -33,8 +32,8 @@ async function open(options: object = {}) {
     consumer: () => stage.consumer([kind]),
     add: (key: string, owner = 'ana') => scheduleIn(pool, kind, { box: key, owner }, { key, cron: '0 0 29 2 *' }),
     run: async (key: string) => (await post(`keyed-schedules/${idOfSchedule(kind, key)}/run`)).status,
-    /** Creates a run as release 1.7.0 does, in the schedule's own group. */
-    runAsBefore(key: string) {
+    /** Creates a run in the schedule's own group, as a version of the kind without `group` does. */
+    runUngrouped(key: string) {
       const id = idOfSchedule(kind, key);
       const body = templateOf(kind, { box: key, owner: 'ana' }, id);
       return inTransaction(pool, (tx) => insertRuns(tx, [runOf(ungrouped, 'sync', new Date(), { id, body })]));
@@ -94,12 +93,12 @@ test('runs keep their order among the jobs of an ordered group, which their dead
 });
 
 test.each([
-  ['this release', 'this release'],
-  ['release 1.7.0', 'this release'],
-  ['this release', 'release 1.7.0'],
-])('a redriven run of %s waits for a newer run of %s, and holds up no other key', async (older, newer) => {
+  ['with', 'with'],
+  ['without', 'with'],
+  ['with', 'without'],
+])('a redriven run %s a group waits for a newer run %s one, and holds up no other key', async (older, newer) => {
   const { calls, ...stage } = await open(LANE);
-  const runBy = (release: string) => (release === 'this release' ? stage.run('a') : stage.runAsBefore('a'));
+  const runBy = (group: string) => (group === 'with' ? stage.run('a') : stage.runUngrouped('a'));
   await stage.consumer();
   await Promise.all([stage.add('a'), stage.add('b')]);
   await runBy(older);
@@ -117,34 +116,13 @@ test.each([
   expect(await stage.column(`select group_key from ingestion.line`)).toEqual(['ana', 'ana']);
   expect(await stage.run('a')).toBe(409);
 
-  // Release 1.7.0 does not see the redriven run.
-  await stage.runAsBefore('a');
+  // A version without the group does not see the redriven run.
+  await stage.runUngrouped('a');
   await stage.settled(3, 2);
   calls[3]?.end();
   await stage.started('a', 'a', 'b', 'a', 'a');
   calls.forEach(({ end }) => end());
   await eventually(async () => expect(await stage.column('select from ingestion.debounced')).toEqual([]));
-});
-
-test('a run that release 1.6.0 has moved keeps its key to itself, also after a restart', async () => {
-  const { calls, ...stage } = await open(LANE);
-  await stage.consumer();
-  await stage.add('a');
-  await stage.run('a');
-  await stage.started('a');
-  await stage.fail();
-  await stage.run('a');
-  await stage.started('a', 'a');
-  const placement = { lane: 'sync', group: '(schedule) sync' };
-  await moveMessages(
-    stage.pool,
-    calls.map(({ id }) => ({ messageId: id, kind: 'sync', fromLane: 'sync', placement })),
-  );
-  await stage.consumer();
-  await stage.redrive();
-  await stage.settled(2, 1);
-  calls[1]?.end();
-  await stage.started('a', 'a', 'a');
 });
 
 test('erasure by key finds the finished runs in a group, and not those of other keys', async () => {

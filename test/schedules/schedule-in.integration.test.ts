@@ -4,7 +4,6 @@ import { createWebClient } from '../../cli/desk/client.ts';
 import { runAction } from '../../cli/desk/terminal.fixture.ts';
 import { checkForWork } from '../../db/destination/check.ts';
 import { SCHEDULES_WAKE_UP } from '../../db/destination/scheduler/keyed-schedules.ts';
-import { moveMessages } from '../../db/destination/scheduler/regroup.ts';
 import { inTransaction } from '../../db/pool.ts';
 import {
   consumeUntilIdle,
@@ -124,8 +123,8 @@ test.each([OLD, NEW])('the latest missed time runs once, even if the schedule is
   expect(await stage.states()).toEqual(['stored']);
 });
 
-test('runs of one key never overlap, even after a redrive or a move by release 1.6.0, and other keys go on', async () => {
-  const { calls, pool, ...stage } = await open();
+test('runs of one key never overlap, even after a redrive, and other keys go on', async () => {
+  const { calls, ...stage } = await open();
   const kinds = [kindOf({ handle: stage.handle })];
   await stage.consumer(kinds);
   const { post } = await stage.desk(kinds);
@@ -133,15 +132,7 @@ test('runs of one key never overlap, even after a redrive or a move by release 1
   await stage.age();
   await eventually(() => expect(calls).toHaveLength(2));
   const [slow = expect.fail(), failing = expect.fail()] = calls;
-  const groups = () => stage.column<string>('select distinct group_key from ingestion.line order by 1');
-  const before = await groups();
-  const [lane = ''] = await stage.column<string>('select lane from ingestion.line');
-  const placement = { lane, group: '(schedule) sync' };
-  await moveMessages(
-    pool,
-    calls.map(({ messageId }) => ({ messageId, kind: 'sync', fromLane: lane, placement })),
-  );
-  expect(await groups()).toEqual(before);
+  const before = await stage.column<string>('select distinct group_key from ingestion.line order by 1');
 
   failing.end(new InvalidMessageError('no such box'));
   await stage.age();

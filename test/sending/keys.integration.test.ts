@@ -57,8 +57,8 @@ async function open() {
   const consumer = await system.start([mail, relay, parent]);
   const resultOf = async (id: string) => (await outcome(pool, id, { wait })).result;
 
-  /** Writes a follow-up as a consumer of release 1.5.0 does. */
-  const sendAsRelease = (one: Mail) =>
+  /** Stores a follow-up under the other ID of its key. */
+  const storeUnderAlias = (one: Mail) =>
     inTransaction(pool, async (client) => {
       const source = 'follow-up';
       const messageId = idOfKey({ system: source, kind: 'mail', key: one.key });
@@ -75,11 +75,11 @@ async function open() {
     publish: (one: Mail) => system.publisher.send(mail, one, optionsOf(one)),
     intake: (one: Mail) => system.publisher.send(mail, one, { delay: '1ms', ...optionsOf(one) }),
   };
-  type Sender = typeof sendAsRelease;
+  type Sender = typeof storeUnderAlias;
   /** Runs a check for each pair of senders, with a separate key. Resolves with the keys. */
   const forPairs = (check: (key: string, first: Sender, second: Sender) => Promise<void>) =>
     Promise.all(
-      Object.entries({ ...senders, sendAsRelease }).flatMap(([a, first]) =>
+      Object.entries({ ...senders, storeUnderAlias }).flatMap(([a, first]) =>
         Object.entries(senders).map(([b, second]) => check(`${a} ${b}`, first, second).then(() => `${a} ${b}`)),
       ),
     );
@@ -91,7 +91,19 @@ async function open() {
   }
   const until = (key: string, expected: object) =>
     eventually(async () => expect(await outcome(pool, { kind: mail, key }), key).toMatchObject(expected));
-  return { ...system, ...senders, pool, released, mail, parent, resultOf, sendAsRelease, forPairs, expectRuns, until };
+  return {
+    ...system,
+    ...senders,
+    pool,
+    released,
+    mail,
+    parent,
+    resultOf,
+    storeUnderAlias,
+    forPairs,
+    expectRuns,
+    until,
+  };
 }
 
 test('a key runs once across all senders, and its job is found by the key and by each returned ID', async () => {
@@ -123,8 +135,8 @@ test.each(['cancelIn', 'a publisher'])('%s cancels the job of any sender, and fr
 });
 
 test('the system follow-up reaches old and new follow-ups, and another system keeps its own keys', async () => {
-  const { pool, urls, mail, released, expectRuns, until, handler, sendAsRelease } = await open();
-  for (const [key, send] of Object.entries({ old: sendAsRelease, new: handler })) {
+  const { pool, urls, mail, released, expectRuns, until, handler, storeUnderAlias } = await open();
+  for (const [key, send] of Object.entries({ old: storeUnderAlias, new: handler })) {
     const id = await send({ key, text: 'first', delay: '1d' });
     expect(await released.cancel(mail, { key })).toBe('canceled');
     await handler({ key, text: 'ignored' });
@@ -139,21 +151,18 @@ test('the system follow-up reaches old and new follow-ups, and another system ke
   await expectRuns(['old', 'new', 'new']);
 });
 
-test('a consumer of release 1.5.0 shares its follow-ups with newer ones', async () => {
-  const { pool, mail, parent, resultOf, expectRuns, until, handler, sendAsRelease } = await open();
-  await handler({ key: 'a', text: 'first' });
-  expect(await resultOf(await sendAsRelease({ key: 'a', text: 'second' }))).toBe('first');
-
-  await sendAsRelease({ key: 'b', text: 'first' });
+test('a follow-up under the other ID of its key can be awaited, and replaced in the transaction that cancels it', async () => {
+  const { pool, mail, parent, resultOf, expectRuns, until, storeUnderAlias } = await open();
+  await storeUnderAlias({ key: 'b', text: 'first' });
   expect(await resultOf(await sendIn(pool, parent, { key: 'b', text: 'second' }))).toBe('first');
 
-  const id = await sendAsRelease({ key: 'c', text: 'first', delay: '1d' });
+  const id = await storeUnderAlias({ key: 'c', text: 'first', delay: '1d' });
   await inTransaction(pool, async (client) => {
     await cancelIn(client, { kind: mail, key: 'c' });
     await sendIn(client, mail, { key: 'c', text: 'second' }, { key: 'c' });
   });
   await until('c', { id, result: 'second' });
-  await expectRuns(['a', 'b', 'c']);
+  await expectRuns(['b', 'c']);
 });
 
 test.each(['sendIn', 'a publisher', 'a handler'])(

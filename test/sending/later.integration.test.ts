@@ -15,9 +15,7 @@ import {
   startSource,
   Type,
 } from '../../index.ts';
-import { traceparentOf } from '../../messages/body.ts';
 import { COMMAND_TYPE } from '../../rabbitmq/commands.ts';
-import { inLists } from '../../rabbitmq/lists.ts';
 import { DIRECT_REPLY } from '../../rabbitmq/replies.ts';
 import { INTAKE_KEY } from '../../rabbitmq/topology.ts';
 import { createDatabase, createDestination } from '../harness/databases.ts';
@@ -156,24 +154,6 @@ test('a member of a list replaces a canceled message, unless it was sent before 
   await sendList('listed again');
   await reaches(id, { state: 'stored' });
   expect(ranOf('listed')).toEqual(['fails listed', 'listed again']);
-});
-
-test('a consumer of release 1.3.0, which ignores the headers of a member, still replaces a canceled message', async () => {
-  const { publisher, reminder, pool } = system;
-  const id = await publisher.send(reminder, { text: 'former' }, { key: 'former', delay: '1d' });
-  await publisher.cancel(reminder, { key: 'former' });
-  const replaceAsReleased = (offset: number) => {
-    const body = Buffer.from(JSON.stringify({ message_id: id, data: { text: 'förmer again' } }));
-    const headers = { issued: (Date.now() + offset) * 1_000, traceparent: traceparentOf(id) };
-    const message = { exchange: '', mandatory: true, body, headers };
-    const [member] = JSON.parse(String(inLists([message, message], 1)[0]?.body)) as object[];
-    const text = `select ingestion.replace_canceled($1, 0, 'reminder', $2, null, 'primary', '', null) as replaced`;
-    return rowsOf(pool, text, [id, Buffer.from(JSON.stringify(member))]);
-  };
-  expect(await replaceAsReleased(-3_600_000)).toEqual([{ replaced: false }]);
-  expect(await replaceAsReleased(1_000)).toEqual([{ replaced: true }]);
-  await reaches(id, { state: 'stored' });
-  expect(ranOf('rmer')).toEqual(['förmer again']);
 });
 
 test('a key can be used again after a cancel, and repeated deliveries undo neither', async () => {

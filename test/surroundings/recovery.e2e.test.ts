@@ -100,7 +100,7 @@ test("with its own broker, a copy starts, runs no job after pause-copy, and is s
   await expect(project.consumer()).rejects.toThrow('belongs to another destination');
   await recovery(project, 'take-over');
   await expect(project.consumer(on(copy))).rejects.toThrow('belongs to another destination');
-  // A dump of an earlier release has no pairing.
+  // A dump may lack the pairing.
   await query(copy, 'delete from ingestion.pairing');
   await expect(project.consumer(on(copy))).rejects.toThrow('belongs to another destination');
 });

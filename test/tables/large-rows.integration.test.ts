@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { copyOf } from '../../index.ts';
 import { startCopying } from './copying.fixture.ts';
@@ -32,7 +33,7 @@ test('rows of 8 MiB are copied and repaired, and a larger one is named and heals
   expect(await inDestination('select from ingestion.chunks')).toEqual([]);
 });
 
-test('large rows pass through map, wait for each other, can be redriven, and heal after release 1.3.0 has refused them', async () => {
+test('large rows pass through map, wait for each other, can be redriven, and heal through the migration of stored forms', async () => {
   const table = 'create table files (id int primary key, other int references files, note text)';
   const { inSource, inDestination, expectEqual, verify, startWeb } = await startCopying(
     { kind: copyOf({ map: (row) => ({ ...row }) }), deletes: 'keep' },
@@ -52,6 +53,7 @@ test('large rows pass through map, wait for each other, can be redriven, and hea
     update ingestion.messages set content = gen_random_uuid(),
            error_message = 'the row has 300030 bytes as JSON, which do not fit into a message. Publish fewer of its columns'
      where row_key = '{"id":"4"}'`);
+  await inDestination(await readFile('db/destination/migrations/0108_stored_forms.sql', 'utf8'));
   const ask = await startWeb();
   expect(await ask(`/v0/dead-letters/${String(letter?.id)}`)).toMatchObject({ body: { cut: true } });
   expect(await ask('/v0/dead-letters/redrive', { selection: { message_ids: [letter?.id] } })).not.toHaveProperty(

@@ -3,7 +3,6 @@ import { describePrefix } from '../../../db/destination/prefix.ts';
 import { change } from '../../../db/destination/messages/change.ts';
 import {
   findOlder,
-  findOnceTooLarge,
   findSuccessors,
   forgetSuccessors,
   type StaleRow,
@@ -39,8 +38,6 @@ const TIMES = {
   page: 50,
   /** How long the cleanup waits for a stalled source or lane before moving on. */
   timeout: 20_000,
-  /** How often to look for rows that an earlier release rejected as too large but that can now be published. */
-  healing: 5 * 60_000,
 };
 const REST = 50;
 /** The maximum number of rows in a request to a source. */
@@ -73,7 +70,6 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
   const cleanups = new Map<string, Cleanup>();
   /** The running cleanup for each lane. Lanes are cleaned independently, so that a backlog in one cannot delay the rest. */
   const passes = new Map<string, Promise<unknown>>();
-  let healAt = 0;
 
   const logFailure = (err: unknown) =>
     logger.debug({ err, source }, 'a source could not be compared with the destination');
@@ -186,13 +182,6 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     );
   }
 
-  async function healLargeRows(tables: readonly Named[]): Promise<void> {
-    if (Date.now() < healAt) return;
-    for await (const rows of findOnceTooLarge(pool, source))
-      for (const table of tables) await request(table, rowsOf(table, rows));
-    healAt = Date.now() + TIMES.healing;
-  }
-
   /** Polls the source and starts any cleanup that is due. Resolves with the delay until the next poll, in milliseconds. */
   async function runRound(): Promise<number> {
     const began = performance.now();
@@ -213,8 +202,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     const working = tables.filter(
       ({ table, kind }) => !ofPlugins.includes(kind) && !stopped.some((one) => one.table === table),
     );
-    if (working.length > 0)
-      for (const step of [startPasses, repeatSuccessors, healLargeRows]) await step(working).catch(logFailure);
+    if (working.length > 0) for (const step of [startPasses, repeatSuccessors]) await step(working).catch(logFailure);
     return Math.min(TIMES.round.longest, Math.max(TIMES.round.shortest, rest));
   }
 

@@ -6,7 +6,7 @@ import { type Preview, previewCommand, readSelected } from '../../../db/destinat
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { readLosses } from '../../../db/destination/recovery/losses.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { causeUnder } from '../../../messages/cause.ts';
+import { causeOf } from '../../../messages/cause.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import type { Logger } from '../../../runtime/logger.ts';
@@ -107,7 +107,7 @@ export async function dryRun(command: Command, context: Context, givenUp: AbortS
       count: sumOf(own, 'count'),
       sends_back: isForeign(kinds, kind),
     })),
-    causes: causes.map((cause) => ({ ...shown(cause), cause: causeUnder(cause.causeKey, cause) })),
+    causes: causes.map((cause) => ({ ...shown(cause), cause: causeOf(cause.errorMessage) })),
     ...(command.act === 'redrive' && (await checkLetters({ ...command, selection }, counted.kinds, context, givenUp))),
   };
 }

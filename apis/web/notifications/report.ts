@@ -1,6 +1,6 @@
 // Renders a notification as text. Message content is kept separate from our own wording, so that chat channels can treat it as untrusted.
 import type { Example } from '../../../db/destination/notifications/problems.ts';
-import { causeOf, causeUnder } from '../../../messages/cause.ts';
+import { causeOf } from '../../../messages/cause.ts';
 import { storableError } from '../../../messages/failure.ts';
 import { reasonOf } from '../../../messages/foreign-death.ts';
 import { cleanDescription } from '../../../runtime/errors.ts';
@@ -76,9 +76,7 @@ export function reportOf(notification: Notification, details: Details, context: 
     const letters = countedBy(problem, example, scope);
     const pageOf = (queue: string) => urlOf(pageOfCounted({ ...letters, queues: [queue] }));
     const shown: Nullable<Shown> =
-      example && causeKey !== null
-        ? exampleOf(causeKey, example, { common, pageOf, quotes })
-        : { cause: null, example: null };
+      example && causeKey !== null ? exampleOf(example, { common, pageOf, quotes }) : { cause: null, example: null };
     const queue = HAVE_QUEUE_PAGE.includes(problem.type) ? problem.queue : undefined;
     const queueUrl = queue === undefined ? null : pageOf(queue);
     const pages = queue === undefined ? (shown.by_queue ?? []) : [{ queue, url: queueUrl }];
@@ -135,9 +133,9 @@ interface ExampleContext {
   quotes: boolean | undefined;
 }
 
-function exampleOf(causeKey: string, example: Example, { common, pageOf, quotes }: ExampleContext) {
-  const { messageId, kind, title, queues, death: how, ...death } = example;
-  const cause = causeUnder(causeKey, death);
+function exampleOf(example: Example, { common, pageOf, quotes }: ExampleContext) {
+  const { messageId, kind, title, queues, death: how, errorMessage } = example;
+  const cause = causeOf(errorMessage);
   return {
     cause,
     ...(how && {
@@ -151,7 +149,7 @@ function exampleOf(causeKey: string, example: Example, { common, pageOf, quotes 
       message_id: messageId,
       kind,
       title: quotes ? title && shorten(title) : null,
-      error: quotes ? storableError(cleanDescription(death.errorMessage), LONGEST) : cause,
+      error: quotes ? storableError(cleanDescription(errorMessage), LONGEST) : cause,
     },
   };
 }

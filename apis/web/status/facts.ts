@@ -9,7 +9,7 @@ import { findOverdue } from '../../../db/destination/scheduler/keyed-schedules.t
 import { countDeclined, type DeclinedCount } from '../../../db/destination/steps/declined.ts';
 import { type BlockedWaits, countBlockedWaits } from '../../../db/destination/waits/links.ts';
 import { withClient } from '../../../db/pool.ts';
-import { causeUnder } from '../../../messages/cause.ts';
+import { causeOf } from '../../../messages/cause.ts';
 import { isForeign, namesOf, namesOfForeign } from '../../../messages/message-kind.ts';
 import { filledIn } from '../../../messages/table-names.ts';
 import { shareReading } from '../../../runtime/abort.ts';
@@ -190,7 +190,7 @@ export async function createHealth(
     const shown = all.flatMap((one) => {
       const schedule = schedules.get(one.kind);
       const top = causes.find(({ kind }) => kind === one.kind);
-      const cause = top && { cause_key: top.causeKey, cause: causeUnder(top.causeKey, top), count: top.letters };
+      const cause = top && { cause_key: top.causeKey, cause: causeOf(top.errorMessage), count: top.letters };
       return omitted.has(one.kind) ? [] : { ...one, top_cause: cause ?? null, ...(schedule && { schedule }) };
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);

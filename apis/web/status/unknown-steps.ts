@@ -2,9 +2,7 @@ import { counted } from '../../../runtime/progress.ts';
 import { overIf, rule } from './rule.ts';
 
 const adviceFor = (steps: readonly string[]): string =>
-  steps.length === 0
-    ? 'A consumer of release 1.5.0 is still running. Upgrade or stop it'
-    : `The consumers lack these steps: ${steps.join(', ')}. Deploy a version that has them, or say in formerSteps what has become of them`;
+  `The consumers lack these steps: ${steps.join(', ')}. Deploy a version that has them, or say in formerSteps what has become of them`;
 
 export const unknownSteps = rule<{ kinds: string[]; kind: string; count: number; message_id: string; detail: string }>({
   severity: 'problem',

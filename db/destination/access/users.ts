@@ -19,7 +19,7 @@ export const USER_NAME = '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$';
 
 const SELECT = `select name, role, password_hash as "passwordHash", created_at as "createdAt", disabled_at as "disabledAt" from ingestion.users`;
 
-/** Finds a user by name, ignoring case. Earlier releases allowed names that differ only in case, so an exact match wins. */
+/** Finds a user by name, ignoring case. The table may hold names that differ only in case, so an exact match wins. */
 export async function findUser(client: Client, name: string): Promise<User | undefined> {
   const text = `${SELECT} where lower(name) = lower($1) order by name <> $1, created_at limit 1`;
   return (await rowsOf<User>(client, { name: 'find_user', text, values: [name] }))[0];

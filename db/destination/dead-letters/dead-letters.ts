@@ -1,4 +1,4 @@
-import { causeUnder } from '../../../messages/cause.ts';
+import { causeOf } from '../../../messages/cause.ts';
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts';
 import { withoutUndefined } from '../../../runtime/options.ts';
@@ -283,7 +283,7 @@ async function describeGroup(pool: Pool, group: CountedGroup, filter: Condition)
   return (
     last && {
       ...group,
-      cause: causeUnder(group.causeKey, last),
+      cause: causeOf(last.errorMessage),
       ...(last.death && { death: last.death }),
       reason: last.reason,
       errorKind: last.errorKind,

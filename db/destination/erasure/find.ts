@@ -48,7 +48,7 @@ const descendsFrom = (group: string) =>
 export const findOrphans = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
   scan(pool, `select message_id from ingestion.follow_ups where ${descendsFrom('$2::text')}`, [kinds, group]);
 
-/** Finds follow-ups that erasure cannot trace to a group: a deleted ancestor had no group, or release 1.3.0 deleted it without a record. */
+/** Finds follow-ups that erasure cannot trace to a group: a deleted ancestor had no group, or is gone without a record. */
 export const findUntraceable = (pool: Pool, kinds: readonly string[]): Promise<string[]> =>
   scan(
     pool,

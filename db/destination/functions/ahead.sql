@@ -8,10 +8,6 @@ create or replace function ingestion.may_lease_ahead(l ingestion.lanes) returns 
 create or replace function ingestion.is_ahead(e ingestion.line) returns boolean language sql immutable
   return (e.ahead_lease = e.lease and e.job_lease is distinct from e.lease) is true;
 
--- Release 1.7.0 calls this, and would start the jobs without checking them again. So it gets none.
-create or replace function ingestion.lease_ahead(lane_name text, moment timestamptz, lease_time interval, most integer)
-returns uuid[] language sql return null::uuid[];
-
 -- Leases up to `most` more messages. Call it after `turn`, in the same statement. It stops at the first message that has one of these:
 --   a priority, or an earlier lease that may have crashed a consumer, because the expiry of these leases counts no crash;
 --   a debounce key, because a newer message could not replace it;

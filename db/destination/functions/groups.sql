@@ -69,9 +69,6 @@ declare
   touched record;
 begin
   perform ingestion.reset_cursor(name) from unnest(lane_names) name;
-  -- Release 1.6.0 moves the runs of all keyed schedules into one group for their kind, where they would hold each other up.
-  update ingestion.messages m set group_key = m.group_key || ' ' || s.id from ingestion.keyed_schedules s
-   where m.message_id = s.last_id and m.xmin = pg_current_xact_id()::xid and ingestion.is_schedule(m.group_key) and right(m.group_key, 36) <> s.id::text;
   update ingestion.arrivals a set lane = (select lane from ingestion.messages where message_id = a.message_id)
    where a.lane = any (lane_names)
      and (select lane <> a.lane and lane = any (lane_names) from ingestion.messages where message_id = a.message_id);
@@ -96,8 +93,6 @@ begin
   end loop;
 end
 $$;
-
-drop function if exists ingestion.behind;
 
 -- Whether a group contains the runs of a schedule. A dead letter never blocks such a group.
 create or replace function ingestion.is_schedule(key text) returns boolean language sql immutable

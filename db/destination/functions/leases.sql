@@ -125,7 +125,6 @@ $$;
 
 -- Ends leases that have expired, or that a consumer gives back, for example at shutdown. `counts` adds an expiry to each, unless it was
 -- leased ahead or abandoned. Even a finished message keeps its place, because its attempt may not have been recorded.
-drop function if exists ingestion.give_back_leases, ingestion.take_back_leases, ingestion.end_holds;
 create or replace function ingestion.requeue_leases(l ingestion.lanes, moment timestamptz, spots tid[], counts boolean)
 returns void language plpgsql as $$
 declare
@@ -134,8 +133,7 @@ declare
 begin
   with ended as (
     update ingestion.line e set lease = null, until = null, redelivered = true,
-           -- Releases up to 1.7.0 abandon a lease by negating it in `job_lease`.
-           lapses = lapses + (counts and not ingestion.is_ahead(e) and (lease in (abandoned_lease, -job_lease)) is not true)::integer
+           lapses = lapses + (counts and not ingestion.is_ahead(e) and (lease = abandoned_lease) is not true)::integer
      where ctid = any (spots) returning group_key, place
   )
   select array_agg(group_key), array_agg(place) into keys, places from ended;

@@ -158,20 +158,3 @@ begin
   return null;
 end
 $$;
-
--- Locks out release 1.2.0 once a message uses the scheduler, because that release would ignore the order.
-create or replace function ingestion.refuse_older_releases() returns trigger language plpgsql as $$
-begin
-  if exists (select from ingestion.store_format where opens_from < 5) and exists (select from new_rows) then
-    -- Senders do not wait for each other. If the one that has the lock rolls back, the next sender makes the change.
-    begin
-      update ingestion.store_format set opens_from = 5
-       where single in (select single from ingestion.store_format for update skip locked);
-    exception when serialization_failure then
-      -- Another sender has made the change since the snapshot of this one.
-      null;
-    end;
-  end if;
-  return null;
-end
-$$;

@@ -7,16 +7,12 @@ create or replace function ingestion.replace_canceled(
   new_title text default null, new_priority integer default null, new_debounce json default null
 ) returns boolean language plpgsql as $$
 declare
-  -- For a member of a list, consumers of release 1.3.0 pass 0, and leave the time at the end of the body.
-  called constant bigint := coalesce(
-    nullif(of_issued, 0), substring(encode(new_body, 'escape') from '"ingestion:headers":[{]"issued":"([0-9]{1,16})"[^{}]*[}][}]$')::bigint, 0
-  );
-  sent constant timestamptz := least(to_timestamp(called / 1e6), now());
+  sent constant timestamptz := least(to_timestamp(of_issued / 1e6), now());
   scheduled constant timestamptz := case when send_at > sent then send_at end;
   m ingestion.messages;
 begin
   select * into m from ingestion.messages where message_id = id for update;
-  if (m.reason = 'canceled' and called > (select max(issued) from ingestion.commands where message_id = id and frees_key)) is not true then
+  if (m.reason = 'canceled' and of_issued > (select max(issued) from ingestion.commands where message_id = id and frees_key)) is not true then
     return false;
   end if;
   perform ingestion.reuse_id(

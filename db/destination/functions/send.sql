@@ -134,8 +134,8 @@ begin
   select lane into result from ingestion.kinds where name = kind;
   if found or kind = '' then return result; end if;
   perform pg_advisory_xact_lock_shared(hashtextextended('ingestion.unregistered ' || kind, 0));
-  -- A consumer may have registered it in the meantime. Release 1.3.0 does that only in table `lanes`.
-  return coalesce((select lane from ingestion.kinds where name = kind), (select min(name) from ingestion.lanes where kind = any (kinds)));
+  -- A consumer may have registered it in the meantime.
+  return (select lane from ingestion.kinds where name = kind);
 end
 $$;
 

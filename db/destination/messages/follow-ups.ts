@@ -133,11 +133,10 @@ const LINKS = bulkOf<Child>({
   alias: ['uuid', ({ alias }) => alias],
 });
 
-// A link exists if the message replaces a canceled one, or one that an operator has deleted. The setting turns off trigger `drop_repeated`.
+// A link exists if the message replaces a canceled one, or one that an operator has deleted.
 const LINK_AND_COUNT = `
   with linked as (
     insert into ingestion.follow_ups (${LINKS.names}) select * from ${LINKS.unnest(4)}
-     where set_config('ingestion.knows_aliases', 'on', true) = 'on'
         on conflict (message_id) do update
        set parent_id = excluded.parent_id, cycle = excluded.cycle, attempt = excluded.attempt, call = excluded.call, alias = excluded.alias,
            deleted_ancestors = null, deleted_groups = null, follows_row = null

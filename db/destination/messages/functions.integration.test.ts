@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { DELETED_ROWS } from '../../../messages/placement.ts';
 import { openEndput } from '../../../test/harness/databases.ts';
-import { inTransaction, rowsOf } from '../../pool.ts';
+import { rowsOf } from '../../pool.ts';
 import {
   type Case,
   from,
@@ -122,25 +122,10 @@ const CASES: Record<string, Case> = {
     given: { ...JOB, lane: null },
     changes: from(STATES, { ...FRESH, source: 'ingestion:send-in', cycle: 0, revision: 0 }),
   },
-  'regroup 1, after release 1.6.0 has moved the run of a keyed schedule': {
-    run: ({ messageId }) =>
-      inTransaction(pool, async (client) => {
-        await client.query(`update messages set group_key = '(schedule) old' where message_id = $1`, [messageId]);
-        await client.query(`select regroup('{}')`);
-      }),
-    setUp: `insert into keyed_schedules values ('${NEW}', 'old', 'key', '* * * * *', 'UTC', '', null, now(), now(), now(), now(), $1)
-                on conflict (id) do update set last_id = $1`,
-    changes: from(STATES, { group_key: `(schedule) old ${NEW}` }),
-  },
   'claim_sent 1': {
     run: () => pool.query(`select claim_sent('old', 'new')`),
     setUp: `insert into arrivals (lane, message_id) values ('?old', $1)`,
     changes: { ...from(STATES, { notified: ['new'] }), waiting: { lane: 'new', notified: ['new'] } },
-  },
-  // test/sending/keys.integration.test.ts covers the deletion.
-  'drop_repeated_follow_up 1, for an ID that is not an alias': {
-    run: sql('insert into follow_ups values ($1, $1, 0, 1, 0)'),
-    changes: {},
   },
   'mark_replaced 1': {
     async run({ messageId }) {

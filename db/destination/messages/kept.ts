@@ -125,7 +125,7 @@ export async function maskResults(pool: Pool, set: { kind: string; hidden: numbe
     const { messageId, json, progress, refers } = message;
     let result: KeptResult = json === null ? {} : { json };
     if (json && hide) result = maskStoredResult(json, hide, body && parsedOfKept(messageId, body), progress);
-    if (refers || kind.steps) result = await referToOutcomes(pool, result);
+    if (refers) result = await referToOutcomes(pool, result);
     masked.push({ ...result, message, hidden: hashOfRules(kind) });
   }
   const { rowCount } = await pool.query(

@@ -26,9 +26,6 @@ import { AT_BREAKPOINT, CLAIMED_IDS } from './claims.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
 import { adopt, markSwept, postpone } from './transitions.ts';
 
-/** Release 1.6.0 and earlier ones note an abort only in this text, which must therefore stay here if ours is reworded. */
-const RELEASED_ABORT = `starts_with(m.error_message, 'aborted by ')`;
-
 const MESSAGE = selectionOf<MessageColumns>([
   ['m.message_id', 'text'],
   ['m.kind', 'text'],
@@ -54,7 +51,7 @@ const MESSAGE = selectionOf<MessageColumns>([
   ['m.group_key', 'text'],
   ['m.erased_cycle', 'int4'],
   [`coalesce(b.life, round(date_part('epoch', m.first_seen_at) * 1e6))`, 'float8'],
-  [`case when m.reason = 'canceled' then m.was_aborted or ${RELEASED_ABORT} end`, 'int4'],
+  [`case when m.reason = 'canceled' then m.was_aborted end`, 'int4'],
 ]);
 
 /** The select list for `messages m` plus `joinBodies`. Read it with `rowMode: 'array'`, which is much cheaper than one object per row. */

@@ -74,7 +74,7 @@ function asReceived(request: AcceptedRequest): ReceivedMessage {
 
 /**
  * Duplicates are compared by a hash of the original request, because the stored body may differ from it, or be edited or deleted later.
- * Long numbers are quoted to match the hashes that release 1.3.0 stored.
+ * The hash is stored, so its input must not change, including the quotes around long numbers.
  */
 const hashOf = ({ requested, when = '' }: AcceptedRequest, messageId: string): string =>
   hash('md5', quoteLongNumbers(requested(messageId).toString()) + when, 'hex');

@@ -35,20 +35,6 @@ export async function* findOlder(
   }
 }
 
-/** Yields rows that were dead-lettered as too large by release 1.3.0 or earlier. */
-export async function* findOnceTooLarge(pool: Pool, source: string): AsyncGenerator<StaleRow[]> {
-  const text = `
-    select message_id, kind, row_key::json as key from ingestion.messages
-     where source = $1 and died_at is not null and row_key is not null and state = 'dead' and message_id > $2
-       and error_message ~ 'has [0-9]+ bytes as JSON, which do not fit|has [0-9]{6} bytes in UTF-8, which do not fit'
-     order by message_id limit ${PAGE_SIZE}`;
-  for (let after: string | undefined = FIRST; after !== undefined;) {
-    const rows: StaleRow[] = await rowsOf(pool, text, [source, after]);
-    yield rows;
-    after = rows[PAGE_SIZE - 1]?.message_id;
-  }
-}
-
 /**
  * When the text of a source row's key changes (1 to 1.00), the old key arrives as a deletion. Marks the row for republishing under its new
  * key. Call this in the transaction that settles the deletions, so that no attempt for the old key can run afterward.

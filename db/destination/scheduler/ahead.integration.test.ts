@@ -125,24 +125,14 @@ test.each([
   expect(await findUnchanged(pool, lane, jobs)).toEqual(new Set(expected.map(idOf)));
 });
 
-test('release 1.7.0 gets no job ahead, because it would not check it again', async () => {
-  const { lane, accept, poll } = await openLane();
-  await accept(NAMES);
-  await poll({ room: 1 });
-  expect(await rowsOf(pool, `select ingestion.lease_ahead($1, now(), '1h', 2) as ids`, [lane])).toEqual([
-    { ids: null },
-  ]);
-});
-
-test('a lease that is abandoned, also by release 1.7.0, counts no crash and is not shown as waiting', async () => {
+test('a lease that is abandoned counts no crash and is not shown as waiting', async () => {
   const scheduler = await openLane();
   const { lane, accept, poll, leaseOf, idOf } = scheduler;
   await accept(NAMES);
   await poll({ room: 3 });
   await leaveToExpire(pool, lane, [leaseOf('_1')]);
-  await pool.query('update ingestion.line set job_lease = -lease where message_id = $1', [idOf('_2')]);
   expect((await readQueuePosition(pool, idOf('_1')))?.status).toBe('running');
   await scheduler.pass(2 * HOUR);
   await poll({ countsExpiriesUntil: new Date(Date.now() + HOUR) });
-  expect(NAMES.map((name) => leaseOf(name).expiries)).toEqual([0, 0, 1, 0]);
+  expect(NAMES.map((name) => leaseOf(name).expiries)).toEqual([0, 1, 1, 0]);
 });

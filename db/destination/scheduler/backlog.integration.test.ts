@@ -90,7 +90,7 @@ test('an ordered lane admits a backlog in the order of arrival', async () => {
   expect(queued.map(({ id }) => id)).toEqual([...lane.ids.values()]);
 });
 
-test('an urgent entry of release 1.4.0 overtakes more entries than a poll can survey', async () => {
+test('an urgent entry that the trigger has labeled overtakes more entries than a poll can survey', async () => {
   const lane = await flood(() => ({}));
   await pool.query(
     `insert into ingestion.arrivals (lane, message_id, stream)

@@ -3,7 +3,7 @@ export interface ListedMessage {
   messageId: string;
   kind: string;
   source: string;
-  /** The stored title. Earlier releases stored titles only for dead letters and requests. */
+  /** The stored title, which a waiting message may lack. */
   title: string | null;
   /** Loaded only if there is no stored title. Null if the body exceeds `LARGEST_BODY`. */
   body: Buffer | null;

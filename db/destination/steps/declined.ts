@@ -1,14 +1,10 @@
 // The messages that consumers have declined because of their steps.
 import type { Message } from '../../../messages/message.ts';
-import { hasRow, type Pool, rowsOf } from '../../pool.ts';
-
-/** Locks out releases up to 1.5.0, which ignore saved steps that they lack. Resolves with false while one of their consumers is running. */
-export const excludeOlderConsumers = (pool: Pool): Promise<boolean> =>
-  hasRow(pool, 'select where ingestion.exclude_older_consumers()');
+import { type Pool, rowsOf } from '../../pool.ts';
 
 export interface Declined {
   message: Message;
-  /** The steps that the consumer lacks. Empty if it waits for older consumers to stop. */
+  /** The steps that the consumer lacks. */
   steps: string[];
 }
 

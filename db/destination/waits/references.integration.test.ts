@@ -3,7 +3,6 @@ import { defineKind, InvalidMessageError, outcome, sendIn, Type, waitFor, type W
 import type { AnyKind } from '../../../messages/message-kind.ts';
 import { hashOfRules } from '../../../messages/result.ts';
 import { eventually, LONGEST_WAIT } from '../../../test/harness/eventually.ts';
-import { runTasks } from '../../../test/harness/tasks.ts';
 import { createStage } from '../../../test/schedules/schedules.fixture.ts';
 import { eraseMessages } from '../erasure/erase.ts';
 import { expireKept, maskResults } from '../messages/kept.ts';
@@ -86,17 +85,11 @@ test('a later hide of either kind and the expiry of the child reach the result o
   expect(await read(parent)).toMatchObject({ outcomes: [{ state: 'stored', result: null }] });
 });
 
-test('the copies of release 1.5.0 become references, and outcomes that a step has changed stay', async () => {
+test('an outcome that a step has changed is its own result, which an erasure of the child leaves alone', async () => {
   const changing = returning('changing', ({ outcomes }) => outcomes.map((one) => ({ ...one, result: 'mine' })));
-  const { pool, good, bad, run, read, erase, rowsWithEmail } = await open(changing);
-  const [parent, changed] = [await run(campaign, good, bad), await run(changing, good)];
-  await pool.query(
-    `update ingestion.results set refs = null, hidden = 0, result = (select result from ingestion.jobs where id = message_id)`,
-  );
-  await erase(bad);
-  await runTasks('kept data and results');
-  expect(await rowsWithEmail('results')).toEqual(['address']);
-  expect(await read(parent)).toMatchObject({ outcomes: [{ result: RESULT }, { error: null }] });
+  const { good, run, read, erase } = await open(changing);
+  const changed = await run(changing, good);
+  await erase(good);
   expect(await read(changed)).toMatchObject([{ result: 'mine' }]);
 });
 

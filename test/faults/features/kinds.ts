@@ -111,7 +111,7 @@ export function kindOf(plan: KindPlan, broker = true, version: Version = 'old') 
     lane: {
       name: plan.lane,
       ...(plan.slots && { concurrency: plan.slots }),
-      // With a rate, the old version leases nothing ahead, like earlier releases.
+      // With a rate, the old version leases nothing ahead.
       ...(plan.slots && version === 'old' && { rate: '1000/s' }),
       ...(total && { total: limitOf(total) }),
       ...(perGroup && { perGroup: limitOf(perGroup) }),

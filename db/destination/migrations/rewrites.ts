@@ -1,0 +1,24 @@
+// The migrations that need our TypeScript code. They run after all SQL files, so they always see the current tables and functions. Each has
+// its own transaction, which holds no lock on a table that senders need.
+import type pg from 'pg';
+import { noteRun, type Step } from '../../migrate.ts';
+import { regroupCauses } from './0110_causes.ts';
+import { listSavedSteps } from './0111_saved_steps.ts';
+import { referToAwaited } from './0112_awaited_results.ts';
+
+const SCHEMA = 'ingestion';
+const REWRITES = {
+  '0110_causes': regroupCauses,
+  '0111_saved_steps': listSavedSteps,
+  '0112_awaited_results': referToAwaited,
+};
+
+/** Returns a step for each of them that is not in `run`. */
+export const findRewrites = (client: pg.Client, run: ReadonlySet<string>): Step[] =>
+  Object.entries(REWRITES)
+    .filter(([name]) => !run.has(name))
+    .map(([name, rewrite]) => ({
+      name: `migration ${name}`,
+      run: () => rewrite(client).then(() => noteRun(client, SCHEMA, [name])),
+      ...(run.size === 0 && { newSchema: SCHEMA }),
+    }));
