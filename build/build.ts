@@ -52,9 +52,9 @@ interface Edition {
 
 const FULL: Edition = {
   dist: DIST,
-  // TypeBox is bundled, because it consists of hundreds of small files.
+  // These two are bundled, because they consist of many small files, which would slow every start.
   external: Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }).filter(
-    (name) => name !== 'typebox',
+    (name) => !['typebox', '@exodus/bytes'].includes(name),
   ),
 };
 

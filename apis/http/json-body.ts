@@ -3,13 +3,15 @@ import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { DEEPEST_NESTING, isDeeperThan } from '../../messages/body.ts';
 import { charsetOf, decodeText, encodingOf } from '../../messages/charsets.ts';
-import { endOfString, parseJson } from '../../messages/json.ts';
+import { endOfString, parseAsWritten, parseJson } from '../../messages/json.ts';
 import { ApiError, invalidRequest, refuseCompressed } from './errors.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
     /** Skips the body's nesting check, because the route checks the depth of the enclosed message itself. */
     checksNesting?: true;
+    /** Lets `writeJson` write the numbers of the body as they were written. */
+    keepsSpellings?: true;
   }
 }
 
@@ -31,7 +33,7 @@ export function acceptJson(app: FastifyInstance): void {
     const isValid = await new Promise((resolve) => void parse(request, text, (error) => resolve(!error)));
     const fault = isValid ? repeatedField(text) : faultOf(text);
     if (fault !== undefined) throw new ApiError(400, 'FST_ERR_CTP_INVALID_JSON_BODY', fault);
-    const body = parseJson(text);
+    const body = request.routeOptions.config.keepsSpellings ? parseAsWritten(text) : parseJson(text);
     if (!request.routeOptions.config.checksNesting && isDeeperThan(body, DEEPEST_NESTING))
       throw invalidRequest(TOO_DEEP);
     return body;

@@ -1,12 +1,14 @@
 import { gzipSync } from 'node:zlib';
 import Type from 'typebox';
 import { afterAll, expect, test } from 'vitest';
+import { writeJson } from '../../messages/json.ts';
 import { createBareServer } from '../../test/harness/http-server.ts';
 
 const app = await createBareServer();
 app.post('/echo', ({ body }) => ({ body: body ?? 'none' }));
 app.post('/integer', { schema: { body: Type.Object({ id: Type.Integer() }) } }, ({ body }) => ({ body }));
 app.post('/large', { bodyLimit: 32e6 }, ({ body }) => Object.keys(body as object));
+app.post('/spelled', { config: { keepsSpellings: true } }, ({ body }) => writeJson(body));
 afterAll(() => app.close());
 
 async function send(payload: Buffer | string, type = 'application/json', headers: Record<string, string> = {}) {
@@ -97,6 +99,11 @@ test('a number that JavaScript would round arrives as a string, or is refused by
     statusCode: 400,
     message: expect.stringMatching(/^body "id" must be integer \(JavaScript would round 820982911946154508/) as string,
   });
+});
+
+test('a route can keep the numbers of a body as they were written', async () => {
+  const [payload, headers] = ['{"data":{"quantity":2.0,"amount":149.90}}', { 'content-type': 'application/json' }];
+  expect((await app.inject({ method: 'POST', url: '/spelled', payload, headers })).body).toBe(payload);
 });
 
 test('a body can have 256 KiB, and the error for a larger one names this limit', async () => {

@@ -158,7 +158,7 @@ export async function editLetter(
   const { decodeText } = await import('../../messages/charsets.ts');
   const text = bytes && decodeText(bytes);
   if (bytes && (text === undefined || text.slice(0, 2).includes('\0')))
-    throw mistake(`${name} is not UTF-8. Save it as UTF-8: we convert it to the character set of the letter.`);
+    throw mistake(`${name} is not UTF-8. Save it as UTF-8, even if the letter has another character set.`);
   const letter = await terminal.web.get<LetterDetails>(path);
   const { cycle = letter.cycle } = options;
   let edit: string;

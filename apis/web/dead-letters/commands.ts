@@ -176,7 +176,12 @@ export function registerCommands(
   });
 
   const editForeign = registerForeignEdit(app, services);
-  const editOptions = { onRequest, bodyLimit, schema: editSchema, config: { checksNesting: true as const } };
+  const editOptions = {
+    onRequest,
+    bodyLimit,
+    schema: editSchema,
+    config: { checksNesting: true, keepsSpellings: true } as const,
+  };
   app.post('/v0/dead-letters/:message_id/edit', editOptions, async (request, reply) => {
     const messageId = request.params.message_id.toLowerCase();
     const { body, changes, cycle, comment } = request.body;

@@ -30,6 +30,8 @@ export function jsonFormOf(head: string): JsonForm | undefined {
   const hasArray = /"\s*:\s*\[\s*\{/.test(text);
   if (lines.length === 1) return hasArray ? 'array' : 'lines';
   if (typeof parseObject((lines[0] ?? '').replace(/,\s*$/, '')) === 'object') return 'lines';
+  // The first of the lines may be the one that is broken.
+  if (lines[0]?.trimEnd().endsWith('}') && typeof parseObject(lines[1] ?? '') === 'object') return 'lines';
   return hasArray ? 'array' : 'objects';
 }
 

@@ -65,6 +65,9 @@ export async function openTable(file: StoredFile, hints: TableHints): Promise<Ta
   if (head.some(({ text }) => text.includes('\0')) && !/[a-z]{3}/i.test(head[0]?.text ?? ''))
     throw wrongEncoding('the file is UTF-16 without a byte order mark, or it is not CSV, TSV, JSON or XLSX');
   const start = head.map(({ text }) => text).join('');
+  const remarks = /^(?:\s*(?:\/\/|\/\*|#|```).*)+/.exec(start)?.[0];
+  if (remarks !== undefined && jsonFormOf(start.slice(remarks.length)))
+    throw new UnreadableFileError('the JSON begins with a comment or a Markdown fence: remove those lines');
   const form = jsonFormOf(start) ?? (hints.announced?.format === 'ndjson' ? 'lines' : undefined);
   if (form === undefined) return openDelimited(texts, head, encoding, hints);
   return openJson(texts, form === 'array' && isOrder(start, hints) ? 'objects' : form, encoding, hints);

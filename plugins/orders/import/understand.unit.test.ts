@@ -182,6 +182,7 @@ describe('a file is refused as a whole, with the remedy, if', () => {
       '[\n{"product":"Tea","price":1}\n{"product":"Mug"}]',
       /not valid in line 3.*expected ','/,
     ],
+    ['its JSON follows a comment', '// exported\n[{"product":"Tea","price":1}]', /begins with a comment/],
     ['it has two arrays', '{"a":[{"product":"Tea"}],"b":[{"product":"Mug"}]}', /more than one array/],
   ])('%s', async (_, file, message, hints) => {
     const refused = rowsOf(file, hints);
@@ -217,6 +218,11 @@ describe('a total is not an order:', () => {
     for (const row of totals) expect(row).toMatch(total);
     expect(totals.map((row) => Number.parseInt(row))).toEqual(lines);
   });
+});
+
+it('a broken first line of NDJSON costs only itself', async () => {
+  const rows = await rowsOf('{"product":"Tea","price":NaN}\n{"product":"Mug","price":1}\n');
+  expect(rows).toEqual(['1: this is not valid JSON', [2, 'Mug', '1']]);
 });
 
 it('an object that is nested too deeply is rejected with the limit', async () => {
