@@ -12,20 +12,14 @@ const LEVELS = [
   ['cli/', 'testing/', '(index|client)\\.ts$'],
 ];
 /** Code that a user could have written. */
-const USER_CODE = ['demo/kinds/', 'demo/payment-provider/', 'examples/', 'kinds/'];
+const USER_CODE = ['demo/kinds/', 'demo/payment-provider/', 'examples/'];
 const NOT_SHIPPED = [...USER_CODE, 'bench/', 'build/', 'demo/', 'site/', 'test/', '[^/]+\\.config\\.[jt]s$', '\\.'];
 const ENTRY_POINTS = ['(index|client)\\.ts$', 'testing/index\\.ts$', 'plugins/webhooks/index\\.ts$'];
 
 const TESTS = '\\.(test|fixture)\\.[jt]s$';
-/** The clones of users import or run these files, which only forward to code that has moved. */
-const FORWARDERS = [
-  'messages/(order|new-order|purchase)/',
-  'messages/kinds?\\.ts$',
-  '(apis/source-system|apis/storefront|consumer|kafka-relay)/main\\.ts$',
-];
 
 const within = (paths) => paths.map((path) => `^${path}`);
-const sourcesIn = (paths) => ({ path: within(paths), pathNot: [TESTS, ...within(FORWARDERS)] });
+const sourcesIn = (paths) => ({ path: within(paths), pathNot: TESTS });
 const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', from, ...(to && { to }) });
 
 export default {

@@ -68,20 +68,6 @@ FROM order-ingestion AS demonstration
 COPY --link --from=invoice-packages /app/node_modules ./node_modules
 COPY --chmod=755 ingestion.config.ts ./
 COPY --chmod=755 demo ./demo
-# Users of a clone keep their own kinds here.
-COPY --chmod=755 kinds ./kinds
-# Before release 1.1.0, users added their code to consumer/main.ts and messages/kinds.ts, which import these folders.
-COPY --chmod=755 apis ./apis
-COPY --chmod=755 config ./config
-COPY --chmod=755 consumer ./consumer
-COPY --chmod=755 db ./db
-COPY --chmod=755 doctor ./doctor
-COPY --chmod=755 local ./local
-COPY --chmod=755 messages ./messages
-COPY --chmod=755 plugins ./plugins
-COPY --chmod=755 rabbitmq ./rabbitmq
-COPY --chmod=755 runtime ./runtime
-COPY --chmod=755 tables ./tables
 
 # What `docker build` builds by default.
 FROM order-ingestion

@@ -35,7 +35,7 @@ check: ## runs make lint and the unit tests
 test: ## installs missing requirements, then runs the unit tests, the integration tests of the core and the main job
 	@npm run --silent test
 
-test-more: ## runs the other tests of CI: features, processes, the installed package, old releases, every page, random faults
+test-more: ## runs the other tests of CI: features, processes, the installed package, the dumps of all formats, every page, random faults
 	@npm run --silent test-more
 
 test-frameworks: ## runs the desk against real Symfony, Spring, Celery, Dramatiq and Watermill; RECORD=1 renews their recordings
@@ -73,11 +73,6 @@ CHECK_WHAT = $(if $(filter-out $(BENCHMARKS),$(WHAT))$(word 2,$(WHAT)),$(error W
 
 bench: ## measures throughput and latency, about 12 minutes; WHAT=peers selects another benchmark, see bench/README.md
 	@$(CHECK_WHAT)npm run --silent bench$(WHAT:%=-%) && npm run --silent bench-figures
-
-# Earlier releases had a target for each benchmark.
-.PHONY: $(BENCHMARKS:%=bench-%)
-$(BENCHMARKS:%=bench-%):
-	@$(MAKE) --no-print-directory bench WHAT=$(@:bench-%=%)
 
 faults: ## injects every fault while processing 20,000 orders, takes hours; results in bench/README.md
 	@npm run --silent faults && npm run --silent reliability-table

@@ -13,21 +13,8 @@ export const consumer = new Command('consumer')
     if (maxTime !== undefined && !untilIdle) throw new ConfigurationError('--max-time needs --until-idle');
     const { env, config } = await openProjectForProcess();
     if (lanes !== undefined) env.LANES = lanes;
-    const program = (await import('../plugins/preset/clone.ts')).findOwnConsumer();
-    if (untilIdle && program !== undefined)
-      throw new ConfigurationError(
-        '--until-idle cannot run consumer/main.ts. Move your handler to the config, and delete that file',
-      );
     if (untilIdle) return runUntilIdle(env, config, maxTime);
-    if (program === undefined) return (await import('../index.ts')).runConsumer(pinSettings(env), config);
-
-    // The project has its own consumer script, which reads its settings from the environment. The quarantine process reruns this command,
-    // so it runs that script too.
-    Object.assign(process.env, pinSettings(env));
-    const { createLogger } = await import('../runtime/logger.ts');
-    const logger = createLogger('consumer', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
-    for (const warning of config.warnings) logger.warn(warning);
-    await (await import('../config/import-file.ts')).importFile(program);
+    await (await import('../index.ts')).runConsumer(pinSettings(env), config);
   });
 
 async function runUntilIdle(env: NodeJS.ProcessEnv, config: Config, maxTime: string | undefined): Promise<void> {

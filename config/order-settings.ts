@@ -51,5 +51,5 @@ export const shopSettings = {
   PAYMENT_PORT: port(8090, 'Payment provider for demonstration purchases.'),
 };
 
-/** These used to be core settings, so any config may still set them, even without the corresponding plugins. */
-export const FORMER_CORE_SETTINGS = { ...orderSourceSettings, ...orderLauncherSettings, ...shopSettings };
+/** The type `Settings` cannot depend on a config's plugins, so every config may set these. */
+export const ORDER_SETTINGS = { ...orderSourceSettings, ...orderLauncherSettings, ...shopSettings };

@@ -1,11 +1,11 @@
-import type { Static, TObject, TProperties } from 'typebox';
+import type { Static, TProperties } from 'typebox';
 import type { Kinds } from '../messages/message-kind.ts';
 import { settingsOfPlugins } from '../messages/plugin.ts';
 import { SETTING_PREFIX } from '../runtime/configuration.ts';
 import { suggest } from '../runtime/options.ts';
 import * as groups from '../runtime/settings.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
-import { FORMER_CORE_SETTINGS } from './order-settings.ts';
+import { ORDER_SETTINGS } from './order-settings.ts';
 import { REFUSED_SETTINGS, refuseOtherDatabase } from './refused-settings.ts';
 
 const CORE = {
@@ -15,13 +15,13 @@ const CORE = {
 };
 
 /** All settings allowed in a config. */
-export const KNOWN_SETTINGS = { ...CORE, ...FORMER_CORE_SETTINGS };
+export const KNOWN_SETTINGS = { ...CORE, ...ORDER_SETTINGS };
 
 /**
  * Settings by the names of their environment variables, such as `{ MAX_ATTEMPTS: 5, LOG_LEVEL: 'warn' }`. The reference of the settings lists
  * them all.
  */
-export type Settings = Partial<Static<TObject<typeof KNOWN_SETTINGS>>>;
+export type Settings = { [Name in keyof typeof KNOWN_SETTINGS]?: Static<(typeof KNOWN_SETTINGS)[Name]> };
 
 /** Returns the core settings, plus any settings added by these kinds' plugins. */
 export const settingsFor = (kinds: Kinds): typeof CORE => ({ ...settingsOfPlugins(kinds), ...CORE });

@@ -143,9 +143,9 @@ test('without a broker, the table names the dashboard and your database, and the
 
 test('a project keeps the names under which its data are stored', () => {
   const project = defineConfig({ kinds: [reading] });
-  const released = { destination: 'endput', database: 'db_postgres_endput' };
-  expect(chooseNames(project, (name) => name === 'endput')).toEqual({ web: 'web', ...released });
-  expect(chooseNames(demonstration)).toEqual({ web: 'storefront', ...released });
+  const stored = { destination: 'endput', database: 'db_postgres_endput' };
+  expect(chooseNames(project, (name) => name === 'endput')).toEqual({ web: 'web', ...stored });
+  expect(chooseNames(demonstration)).toEqual({ web: 'storefront', ...stored });
   expect(chooseNames(demonstration, (name) => name === 'destination')).toMatchObject({ database: 'destination' });
 });
 

@@ -64,12 +64,11 @@ test('each make target runs the launcher or such a script', () => {
   }
 });
 
-test('make bench selects a benchmark by WHAT or by its former target, and lists the choices after a mistake', () => {
+test('make bench selects a benchmark by WHAT, and lists the choices after a mistake', () => {
   const dryRun = (...args: string[]) =>
     spawnSync('make', ['--dry-run', ...args], { env: { PATH: process.env.PATH }, encoding: 'utf8' });
   expect(dryRun('bench').stdout).toContain('npm run --silent bench &&');
   expect(dryRun('bench', 'WHAT=peers').stdout).toContain('npm run --silent bench-peers &&');
-  expect(dryRun('bench-copy').stdout).toContain('npm run --silent bench-copy &&');
   for (const what of ['WHAT=peer', 'WHAT=peers copy']) {
     const { status, stdout, stderr } = dryRun('bench', what);
     expect({ status, stdout }).toEqual({ status: 2, stdout: '' });

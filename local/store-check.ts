@@ -2,12 +2,12 @@ import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { commandLine } from './command-line.ts';
 import { UserError } from './user-error.ts';
 
-/** A database's name and storage format. `isTooOld` marks data from before 0.1.0, recognized by its `dead_letters` table. */
+/** A database's name and storage format. `isTooOld` marks a database with the table `dead_letters`, for which there is no migration. */
 type Answer = { name: string } & ({ isTooOld: true } | (StoreFormat & { isTooOld?: never }));
 
 const NAME = '$$name$$, current_database()';
 
-/** SQL that prints a database's storage format as JSON. Release 0.1.0 has no `store_format` table, so there the last statement fails harmlessly. */
+/** SQL that prints a database's storage format as JSON. In the first format, `store_format` is missing, and the last statement fails harmlessly. */
 export const STORE_QUERY =
   'set search_path to public, ingestion; ' +
   `copy (select jsonb_build_object(${NAME}, $$isTooOld$$, true) where to_regclass($$dead_letters$$) is not null) to stdout; ` +
@@ -20,8 +20,8 @@ export function checkStore(output: string, env: NodeJS.ProcessEnv): void {
   const answer = JSON.parse(record) as Answer;
   if (answer.isTooOld)
     throw new UserError(
-      `The database ${answer.name} was created by a version before 0.1.0 and cannot be upgraded. Nothing was changed, so that\n` +
-        `version still starts. To start with new data, run ${commandLine(env, 'clean')} first.`,
+      `The database ${answer.name} is older than the first migration and cannot be upgraded. Nothing was changed.\n` +
+        `To start with new data, run ${commandLine(env, 'clean')} first.`,
     );
   requireKnownFormat(`database ${answer.name}`, answer);
 }

@@ -12,17 +12,6 @@ export interface Section {
   pages: Page[];
 }
 
-/** Released errors and alerts name these files. Each one only says where its topic is now. */
-export const SIGNPOSTS: readonly string[] = [
-  'docs/architecture.md',
-  'docs/message.md',
-  'docs/orders/benchmarks.md',
-  'docs/orders/kind.md',
-  'docs/rabbitmq.md',
-  'docs/tables.md',
-  'docs/without-broker.md',
-];
-
 /** The sections of the index. A page is a list item that begins with a link. */
 export function pagesOf(index: string): Section[] {
   const sections = index

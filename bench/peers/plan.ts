@@ -133,30 +133,11 @@ export const HEADINGS: Record<string, string> = {
   copy: 'copying a table',
 };
 
-/** The rows that the column without a broker has replaced since release 1.5.0. */
-const FORMER_ROWS = ['send-in-no-broker', 'send-in-latency-no-broker'];
-
-/** The turns that `--only` selected up to release 1.3.0, and the rows that have replaced them. */
-const FORMER_TURNS: Record<string, string> = { ordered: 'ordered', plain: 'bulk', writers: 'writers' };
-
-/** Parses the options, and translates those of earlier releases into rows. */
-function optionsOf(args: string[]) {
-  const text = { type: 'string' } as const;
-  const current = { rows: text, only: text, rounds: text, seconds: text, size: text, scale: text };
-  const options = { ...current, store: { type: 'boolean' }, 'with-failures': text } as const;
-  const { store, 'with-failures': failing, ...values } = parseArgs({ args, options }).values;
-  const turns = values.only?.split(',') ?? [];
-  const rows = turns
-    .flatMap((turn) => FORMER_TURNS[turn] ?? [])
-    .concat(store ? 'store' : [], failing ? ['bulk', 'retries'] : []);
-  if (rows.length > 0) values.rows = rows.concat(values.rows ?? []).join();
-  if (turns.length > 0) values.only = turns.map((turn) => (FORMER_TURNS[turn] ? 'ours' : turn)).join();
-  return values;
-}
-
 /** Reads the options, which bench/README.md describes. Throws if one is invalid. */
 export function planOf(args: string[]) {
-  const values = optionsOf(args);
+  const text = { type: 'string' } as const;
+  const options = { rows: text, only: text, rounds: text, seconds: text, size: text, scale: text };
+  const { values } = parseArgs({ args, options });
   const numberOf = (option: keyof typeof values, fallback: number) => {
     const value = Number(values[option] ?? fallback);
     if (!(value > 0 && Number.isFinite(value))) throw new RangeError(`--${option} must be a positive number`);
@@ -168,11 +149,10 @@ export function planOf(args: string[]) {
     if (unknown !== undefined) throw new RangeError(`--${option}: "${unknown}" is not one of ${all.join(', ')}`);
     return names;
   };
-  const names = namesOf('rows', [...Object.keys(ROWS), ...FORMER_ROWS]);
+  const names = namesOf('rows', Object.keys(ROWS));
   const only = namesOf('only', Object.keys(CONTENDERS));
   const isSelected = (name: string, contender: Contender) =>
-    (names.includes(name) || names.includes(`${name}-${contender}`)) &&
-    (only.includes(contender) || (isOurs(contender) && only.includes('ours')));
+    names.includes(name) && (only.includes(contender) || (isOurs(contender) && only.includes('ours')));
   const rows = Object.entries(ROWS)
     .map(([name, row]) => ({ ...row, name, contenders: row.contenders.filter((one) => isSelected(name, one)) }))
     .filter(({ contenders }) => contenders.length > 0);

@@ -27,17 +27,6 @@ it('options select rows and contenders, and scale the load', () => {
   });
 });
 
-it('the options of release 1.3.0 select rows', () => {
-  expect(planOf(['--store', '--only=writers']).rows.map(({ name }) => name)).toEqual(['store', 'writers']);
-});
-
-it('the rows without a broker of release 1.5.0 select that column', () => {
-  expect(planOf(['--rows=send-in-no-broker,send-in-latency', '--only=ours']).rows).toMatchObject([
-    { name: 'send-in', contenders: ['no-broker'] },
-    { name: 'send-in-latency', contenders: ['ours', 'no-broker'] },
-  ]);
-});
-
 it.each(['--rows=nothing', '--only=nobody', '--scale=0', '--rounds=x', '--rows=http --only=native'])(
   '%s is refused',
   (args) => {

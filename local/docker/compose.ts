@@ -204,7 +204,7 @@ export async function askDatabases(
 
 const oldLogOf = (project: string) => `${project}_mongo-data`;
 
-/** Finds the volume in which earlier releases kept the attempt log on MongoDB 8.2. Returns undefined if it is missing or already copied. */
+/** Finds the volume with an attempt log of MongoDB 8.2. Returns undefined if it is missing or already copied. */
 export async function findOldLog(folder: string, project: string, run: DockerRun) {
   const volume = oldLogOf(project);
   const mark = join(folder, `copied-${volume}`);

@@ -27,7 +27,7 @@ export const shopPlugin: Plugin = {
   web: async () => (await import('./web/shop-part.ts')).shopPart,
 };
 
-export const ORDER_SOURCE: PluginSource = {
+const ORDER_SOURCE: PluginSource = {
   tables: ['public.orders'],
   load: async () => (await import('./source/source.ts')).ordersSource,
   store: async () => (await import('./source/store.ts')).SOURCE_STORE,

@@ -1,6 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { withEditsOfClone } from './clone.ts';
 import { defineConfig } from './config.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
@@ -19,9 +18,7 @@ export async function loadConfig(): Promise<Config> {
     const found = defaultOf(await importFile(join(ROOT, name))) as Config | ConfigDefinition | undefined;
     if (found === undefined)
       throw new ConfigurationError('it has no default export: use export default defineConfig(...)');
-    return await withEditsOfClone(
-      found.kinds instanceof Map ? (found as Config) : defineConfig(found as ConfigDefinition),
-    );
+    return found.kinds instanceof Map ? (found as Config) : defineConfig(found as ConfigDefinition);
   } catch (error) {
     const isOurs = isError(error) && 'code' in error && error.code === 'CONFIGURATION_INVALID';
     const place = isOurs ? undefined : placeOf(error);

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { anchorOf, pagesOf, SIGNPOSTS } from '../pages.ts';
+import { anchorOf, pagesOf } from '../pages.ts';
 
 type Render = (...args: unknown[]) => string;
 /** VitePress is only installed to build the site, so its own types are not available to the linter. */
@@ -13,9 +13,8 @@ const linkOf = (path: string) => `/${path.replace(/README\.md$|\.md$/, '')}`;
 // Without this, a link to settings.env would be treated as a link to a page.
 process.env.VITE_EXTRA_EXTENSIONS = 'env';
 
-/** Old releases, signposts and the lists of exports would push the answers out of the first results. */
-const isSearched = (path: string) =>
-  !SIGNPOSTS.includes(path) && !/^(CHANGELOG|docs\/index|docs\/reference\/api\/(client|main))/.test(path);
+/** The changelog and the lists of exports would push the answers out of the first results. */
+const isSearched = (path: string) => !/^(CHANGELOG|docs\/index|docs\/reference\/api\/(client|main))/.test(path);
 
 export default {
   title: 'order-ingestion',

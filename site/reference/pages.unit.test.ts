@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { EXAMPLES, pathOf } from '../../cli/examples.ts';
-import { FORMER_CORE_SETTINGS } from '../../config/order-settings.ts';
+import { ORDER_SETTINGS } from '../../config/order-settings.ts';
 import { KNOWN_SETTINGS } from '../../config/settings.ts';
 import { COMMANDS } from './commands.ts';
 import { pages } from './pages.ts';
@@ -26,7 +26,7 @@ test('every command has an example in cli/examples.ts, which uses only its optio
 });
 
 test('every setting has a section, except those of the demonstration', () => {
-  const names = Object.keys(KNOWN_SETTINGS).filter((name) => !(name in FORMER_CORE_SETTINGS));
+  const names = Object.keys(KNOWN_SETTINGS).filter((name) => !(name in ORDER_SETTINGS));
   expect(names.filter((name) => !generated['docs/reference/settings.md']?.includes(`\n### ${name}\n`))).toEqual([]);
 });
 

@@ -7,7 +7,7 @@ import { block, code, list, page, prose } from './text.ts';
 interface Setting {
   description?: string;
   default?: string | number;
-  /** The schema's default is then empty, or only kept for earlier releases. */
+  /** The schema's default is then empty, or only suits the demonstration. */
   example?: string;
   enum?: string[];
   minimum?: number;

@@ -180,7 +180,7 @@ describe('images', () => {
     const copies = [stages('demonstration'), brokerDockerfile, monitoringDockerfile].flatMap((text) =>
       [...text.matchAll(/^COPY (?!.*--from=).*$/gm)].map(([copy]) => copy),
     );
-    expect(copies.length).toBeGreaterThan(8);
+    expect(copies.length).toBeGreaterThan(4);
     // Symbolic modes need a newer engine than the oldest supported one.
     for (const copy of copies) expect(copy).toMatch(/^COPY --chmod=(755|644) /);
     const mounts = [compose, newerBroker, cluster].flatMap(({ services }) =>

@@ -1,12 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { pagesOf, SIGNPOSTS } from '../../site/pages.ts';
+import { pagesOf } from '../../site/pages.ts';
 import {
   ABOUT_ORDERS,
-  anchorsOf,
   blocksOf,
   codeOf,
   type Document,
-  documentAt,
   documents,
   isGenerated,
   linksOf,
@@ -25,7 +23,7 @@ function isShipped(path: string): boolean {
 
 const byPath = (list: Document[]) => list.map((document) => [document.path, document] as const);
 const shipped = documents.filter(({ path }) => isShipped(path));
-const manual = documents.filter(({ path }) => path.startsWith('docs/') && !SIGNPOSTS.includes(path));
+const manual = documents.filter(({ path }) => path.startsWith('docs/'));
 const written = manual.filter((page) => !isGenerated(page) && !ABOUT_ORDERS.test(page.path));
 
 test.each(byPath(shipped))('%s links only to files in the installed package', (_, document) => {
@@ -65,7 +63,7 @@ test.each(inFolder(/^docs\/(?!install|performance)/))('%s needs no command that 
   expect(codeOf(page).filter((code) => /^(make|npm run) /m.test(code))).toEqual([]);
 });
 
-describe.each(byPath(written))('%s', (path, page) => {
+describe.each(byPath(written))('%s', (_, page) => {
   test('has no JavaScript, which no compiler would check', () => {
     expect(blocksOf(page).filter(({ language, source }) => /^(js|)$/.test(language) && !source)).toEqual([]);
   });
@@ -73,34 +71,6 @@ describe.each(byPath(written))('%s', (path, page) => {
   test('does not use the words of the demonstration', () => {
     const text = proseOf(page).replaceAll('order-ingestion', '');
     expect(text.match(/\b(orders|an order(?!, once)|products?|shop|storefronts?|endput)\b/gi)).toBeNull();
-    // Troubleshooting explains the released names.
-    if (path === 'docs/troubleshooting.md') return;
-    const renamed = /ENDPUT_DATABASE_URL|STOREFRONT_|\/v0\/orders|order-ingestion storefront/;
-    expect(codeOf(page).filter((code) => renamed.test(code))).toEqual([]);
+    expect(codeOf(page).filter((code) => code.includes('/v0/orders'))).toEqual([]);
   });
-});
-
-/** Errors, alerts and settings of 1.5.0 name these pages and headings. */
-test.each([
-  'alerts.md#tracing',
-  'architecture.md',
-  'coming-from.md',
-  'embedding.md',
-  'events.md#live-feed',
-  'kubernetes.md',
-  'message.md',
-  'monitoring.md#balance',
-  'orders/benchmarks.md',
-  'orders/kind.md',
-  'rabbitmq.md#policies',
-  'rabbitmq.md#sharing-a-virtual-host',
-  'recovery.md',
-  'tables.md',
-  'upgrading.md',
-  'webhooks.md',
-  'without-broker.md',
-])('the released link docs/%s still leads to a page', (link) => {
-  const [file, anchor] = link.split('#');
-  const anchors = anchorsOf(documentAt(`docs/${file}`));
-  expect(anchors).toContain(anchor ?? anchors[0]);
 });

@@ -17,7 +17,6 @@ const FOLDERS = [
   'doctor',
   'examples',
   'kafka-relay',
-  'kinds',
   'local',
   'messages',
   'plugins',

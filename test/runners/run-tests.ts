@@ -30,15 +30,7 @@ interface Selection {
  */
 export const ON_OTHER_NODE: Selection = {
   projects: ['unit', 'integration', 'e2e', 'third-party'],
-  files: [
-    '.unit.test.ts',
-    'config/',
-    'cli/words.',
-    'test/package/',
-    'test/e2e/edited-clone.',
-    'test/e2e/examples.',
-    'test/journeys/main-job.',
-  ],
+  files: ['.unit.test.ts', 'config/', 'cli/words.', 'test/package/', 'test/e2e/examples.', 'test/journeys/main-job.'],
 };
 /** Node 24, which the containers use, or the oldest supported version. */
 const OTHER_NODE = process.version.startsWith('v24.') ? '20.19' : '24';

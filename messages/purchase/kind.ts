@@ -1,2 +1,0 @@
-// This kind has moved. Re-exported for users who cloned the repository and edited messages/kinds.ts before release 1.1.0.
-export { purchase } from '../../demo/kinds/purchase/kind.ts';
