@@ -7,7 +7,7 @@ test('a database is refused if only newer releases can open it, or if it is olde
   expect(() => checkStore(record(999), {})).toThrow(/^database db_1 .*9\.1\.0/);
   expect(() => checkStore(record(1), {})).not.toThrow();
   const tooOld = 'backend> {"name": "db_1", "isTooOld": true}';
-  expect(() => checkStore(tooOld, {})).toThrow(/^The database db_1 .*before 0\.1\.0/);
+  expect(() => checkStore(tooOld, {})).toThrow(/^The database db_1 .*older than the first migration/);
   // The first format has no record.
   expect(() => checkStore('\nPostgreSQL stand-alone backend 18.6\nbackend> ', {})).not.toThrow();
 });

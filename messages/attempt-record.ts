@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import { UUID_TEXT } from './body.ts';
+import { fieldsOf, UUID_TEXT } from './body.ts';
 
 /** `advanced` means the message is still in progress: a step has either finished or is waiting for an external system. */
 export const AttemptOutcome = Type.Enum(['succeeded', 'advanced', 'retrying', 'dead']);
@@ -76,6 +76,12 @@ export function withoutContent(record: AttemptRecord): AttemptRecord {
   delete bare.order;
   delete bare.title;
   return bare;
+}
+
+/** The record of an order has no `title`, because its `order` contains the product. */
+export function titleOfRecord({ title, order }: AttemptRecord): string | undefined {
+  const { product } = fieldsOf(order);
+  return title ?? (typeof product === 'string' ? product : undefined);
 }
 
 /** Picks the step-related fields from a record. */

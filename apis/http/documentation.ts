@@ -14,12 +14,7 @@ export interface ApiDescription {
   tags: { name: string; description: string }[];
   /** Swagger UI prompts for these credentials and sends them with every request. */
   securitySchemes?: Record<string, { type: 'http'; scheme: 'bearer'; bearerFormat: string }>;
-  /** The names of the loaded plugins. See `DOCUMENTED_WITH`. */
-  plugins?: readonly string[];
 }
-
-/** Schema keyword that hides a route, field or parameter from the docs unless the named plugin is loaded. Behavior is unaffected. */
-export const DOCUMENTED_WITH = 'x-documented-with';
 
 /** Serves `/docs`, which describes the routes that are registered after this call. */
 export async function registerDocumentation(app: FastifyInstance, api: ApiDescription): Promise<void> {
@@ -37,7 +32,7 @@ export async function registerDocumentation(app: FastifyInstance, api: ApiDescri
     transformObject: (document) => {
       if (!('openapiObject' in document)) return document.swaggerObject;
       markOptional(document.openapiObject);
-      return documentedPart(document.openapiObject, api.plugins ?? []);
+      return document.openapiObject;
     },
   });
   if (IS_LIGHT) registerList(app, api);
@@ -119,34 +114,6 @@ function markOptional(document: { paths?: object }): void {
   for (const operations of Object.values(document.paths ?? {}) as Record<string, Operation>[])
     for (const { parameters = [] } of Object.values(operations))
       for (const parameter of parameters) if ('default' in (parameter.schema ?? {})) parameter.required = false;
-}
-
-/** Copies the OpenAPI document, omitting anything that belongs to a plugin that is not loaded. */
-function documentedPart<Document extends { paths?: object }>(document: Document, plugins: readonly string[]): Document {
-  const isLeftOut = (part: unknown): boolean => {
-    const { [DOCUMENTED_WITH]: plugin, schema, in: place } = fieldsOf(part);
-    // For parameters, the keyword is on the nested schema.
-    return place !== undefined && schema !== undefined
-      ? isLeftOut(schema)
-      : typeof plugin === 'string' && !plugins.includes(plugin);
-  };
-  const copyOf = (part: unknown): unknown => {
-    if (Array.isArray(part)) return part.filter((item) => !isLeftOut(item)).map(copyOf);
-    if (typeof part !== 'object' || part === null) return part;
-    const { properties, required } = fieldsOf(part);
-    const kept = Object.entries(part).filter(([key, value]) => key !== DOCUMENTED_WITH && !isLeftOut(value));
-    return {
-      ...Object.fromEntries(kept.map(([key, value]) => [key, copyOf(value)])),
-      ...(Array.isArray(required) && {
-        required: required.filter((name: string) => !isLeftOut(fieldsOf(properties)[name])),
-      }),
-    };
-  };
-  const paths = Object.entries(fieldsOf(copyOf(document.paths)));
-  return {
-    ...document,
-    paths: Object.fromEntries(paths.filter(([, methods]) => Object.keys(fieldsOf(methods)).length > 0)),
-  };
 }
 
 /** Adds an `operationId` and the common error responses to every route registered after this call. */

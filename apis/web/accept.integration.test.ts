@@ -9,7 +9,7 @@ import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
 import { drain } from '../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../http/errors.ts';
 import { Balance } from './balance/schema.ts';
-import { OrderDetails } from './released/routes.ts';
+import { OrderDetails } from '../../plugins/orders/web/fields.ts';
 import { get, startAlone } from './storefront.fixture.ts';
 
 const ORDER = { medicationId: 'aspirin-500', sender_userId: 'u-17', status: ['PENDING'] };
@@ -36,7 +36,7 @@ test('an order is stored before the response, and a repeated key does not store 
   expect({ status, message: answer.message }).toEqual({ status: 202, message: 'Order queued successfully' });
   const row = { kind: 'new-order', source: 'storefront', owner: null, state: 'waiting', cycle: 0, attempt: 0 };
   expect(await messages()).toEqual([{ message_id: answer.message_id, ...row }]);
-  expect(headers.get('location')).toBe(`/v0/orders/${answer.message_id}`);
+  expect(headers.get('location')).toBe(`/v0/messages/${answer.message_id}`);
   const { body } = await get(storefront, headers.get('location') ?? '', OrderDetails);
   expect(body).toMatchObject({ state: 'waiting', order: { product: 'aspirin-500' }, timeline: [] });
 
@@ -165,7 +165,7 @@ test('a consumer processes every accepted order, even if its ticket was lost, an
   );
   expect(rows).toEqual([{ sender_user_id: 'u-18', status: ['PENDING'], fresh: true }]);
   await eventually(async () => {
-    const { body } = await get(storefront, `/v0/orders/${answer.message_id}`, OrderDetails);
+    const { body } = await get(storefront, `/v0/messages/${answer.message_id}`, OrderDetails);
     expect(body).toMatchObject({ state: 'stored', order: { product: 'lost' }, timeline: [{ record: 'recorded' }] });
   });
   await eventually(async () => {

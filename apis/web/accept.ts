@@ -36,11 +36,11 @@ import { bodyOf, onDestination } from './requests.ts';
 import { Time } from './schemas.ts';
 
 /** Registers a `POST` route for each kind that is accepted over HTTP. Returns the `Accept` function for use by plugin routes. */
-export function registerIntake(app: HttpServer, services: Services, messagePath = '/v0/messages'): Accept {
+export function registerIntake(app: HttpServer, services: Services): Accept {
   const accept = createAccept(services);
   for (const kind of services.kinds.values()) {
     const route = ordinaryRouteOf(kind);
-    if (route) registerRoute(app, kind, route, accept, { ...services, messagePath });
+    if (route) registerRoute(app, kind, route, accept, services);
   }
   return accept;
 }
@@ -211,7 +211,7 @@ function registerRoute(
   kind: AnyKind,
   http: HttpRoute,
   accept: Accept,
-  { guard, userSessions, messagePath, kinds, logger }: Services & { messagePath: string },
+  { guard, userSessions, kinds, logger }: Services,
 ): void {
   const { answer = DEFAULT_ANSWER } = http;
   const needsToken = http.role !== 'anyone';
@@ -252,7 +252,7 @@ function registerRoute(
     const when = { delay: request.query.delay, at: request.query.at?.replace(/(:[\d.]+) (?=\d)/, '$1+') };
     const received: Received = { kind, data: request.body, key, when, owner, complete };
     const { messageId, previous, at } = await accept(request, reply, received);
-    const location = `${publicPathOf(request)}${messagePath}/${messageId}`;
+    const location = `${publicPathOf(request)}/v0/messages/${messageId}`;
     if (previous === undefined) {
       void reply.code(202).header('location', location);
       return {

@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
 import { hasBroker, isOnlyForeign, type Kinds, namesOfForeign } from '../../messages/message-kind.ts';
-import { pluginSourceOf, pluginsOf } from '../../messages/plugin.ts';
+import { pluginSourceOf } from '../../messages/plugin.ts';
 import { sampleOf } from '../../messages/sample.ts';
 import type { MoreMetrics } from '../../runtime/lifecycle.ts';
 import { createHttpServer } from '../http/http-server.ts';
@@ -23,7 +23,6 @@ import { exportQueues } from './queue-metrics.ts';
 import { exportKinds } from './status/metrics.ts';
 import { registerOverview } from './status/overview.ts';
 import { type RouteContext, webPartsOf } from './plugin.ts';
-import { registerReleasedRoutes } from './released/routes.ts';
 import { onDestination } from './requests.ts';
 import { PAGE_POLICY, registerPages } from '../pages/files.ts';
 import { type Pages, webPages } from '../pages/markup.ts';
@@ -78,7 +77,6 @@ export async function createApp(
         { name: 'health', description: 'Health and metrics of the process.' },
       ],
       securitySchemes: { token: { type: 'http', scheme: 'bearer', bearerFormat: 'session token or API token' } },
-      plugins: pluginsOf(kinds).map(({ name }) => name),
     },
     notReady: () => Promise.resolve(services.notReady()),
     contentSecurityPolicy: PAGE_POLICY,
@@ -100,13 +98,17 @@ export async function createApp(
   await registerFeedSocket(app, services, isPrivate ? guard : undefined);
   app.get('/v0/sample', { schema: { hide: true } }, () => ({ command: sampleOf(kinds) }));
   const desk = { ...services, guard };
-  const accept = registerIntake(app, desk, parts.find(({ messagePath }) => messagePath)?.messagePath);
+  const accept = registerIntake(app, desk);
   const query: RouteContext['query'] = (work) => onDestination(() => userSessions.use(work));
   for (const part of parts) part.routes?.(app, { ...desk, accept, query, signUp });
   const added = parts.flatMap(({ details }) => details ?? []);
-  registerReleasedRoutes(app, registerMessageDetails(app, desk, added));
+  registerMessageDetails(app, desk, added);
   registerSearch(app, desk);
-  registerTotals(app, services);
+  registerTotals(
+    app,
+    services,
+    parts.flatMap(({ totals }) => totals ?? []),
+  );
   registerDeadLetters(app, desk);
   registerExplanation(app, desk);
   registerCommands(app, desk);

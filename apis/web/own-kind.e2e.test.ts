@@ -9,7 +9,6 @@ import { installedBroker } from '../../test/harness/vhosts.ts';
 import type { LetterDetails } from './dead-letters/letter.ts';
 import { openFeed } from './feed/client.fixture.ts';
 import { MessageDetails } from './messages/details.ts';
-import { OrderDetails } from './released/routes.ts';
 import { Totals } from './schemas.ts';
 import { get, sumOf } from './storefront.fixture.ts';
 
@@ -34,12 +33,9 @@ test('a project with only its own kind of message has a feed, totals and a desk,
   expect(await system.endput('select message_id, sensor, celsius::float8 from readings')).toEqual([
     { message_id: good, sensor: 'cellar', celsius: 11.5 },
   ]);
-  expect((await get(storefront, '/v0/totals', Totals)).body.sources).toMatchObject([{ revenue: '0.00' }]);
-  expect(feed.frames[0]).toMatchObject({ type: 'snapshot', products: { keys: [], changed: [], count: 0 } });
-  expect(feed.frames.filter((frame) => frame.type === 'delta' && frame.products)).toEqual([]);
+  expect((await get(storefront, '/v0/totals', Totals)).body.sources[0]).not.toHaveProperty('revenue');
+  expect(feed.frames.filter((frame) => 'products' in frame)).toEqual([]);
   feed.close();
-  const { body: details } = await get(storefront, `/v0/orders/${good}`, OrderDetails);
-  expect(details).toMatchObject({ state: 'stored', source: 'storefront', order: { product: 'cellar', price: null } });
   const { body: message } = await get(storefront, `/v0/messages/${good}`, MessageDetails);
   expect(message).toMatchObject({ state: 'stored', kind: 'reading', title: 'cellar' });
   expect(message).not.toHaveProperty('order');
@@ -62,7 +58,7 @@ test('a project with only its own kind of message has a feed, totals and a desk,
   const letter = `/v0/dead-letters/${cold}`;
   const read = async () => (await call(storefront, 'GET', letter, undefined, token)).body;
   expect(await read()).toMatchObject({
-    ...{ type: 'reading', title: 'attic', product: 'attic', error_message: '-300 °C is below absolute zero' },
+    ...{ type: 'reading', title: 'attic', error_message: '-300 °C is below absolute zero' },
     template: { message_id: cold, origin: { system: 'storefront' }, data: { sensor: 'cellar', celsius: 11.5 } },
   });
   const { template } = (await read()) as Static<typeof LetterDetails>;

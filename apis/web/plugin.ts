@@ -1,5 +1,6 @@
 import type { Registry } from 'prom-client';
 import type { Pool } from '../../db/pool.ts';
+import type { AttemptRecord } from '../../messages/attempt-record.ts';
 import type { AnyKind, Kinds, Query } from '../../messages/message-kind.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
@@ -14,6 +15,7 @@ import type { ListContent } from './feed/messages.ts';
 import type { SignUp } from './access/routes.ts';
 import type { AddedDetails } from './messages/details.ts';
 import type { Services } from './services.ts';
+import type { AddedTotals } from './totals/shown.ts';
 
 /** @internal */
 declare module '../../messages/plugin.ts' {
@@ -32,8 +34,9 @@ export interface WebPart {
   /** Returns a callback that loads the plugin's feed lists, keyed by name. The callback runs whenever the totals change. */
   feed?(pool: Pool): () => Promise<Record<string, ListContent>>;
   details?: AddedDetails;
-  /** Replaces `/v0/messages` in the `Location` header returned for accepted requests. */
-  messagePath?: string;
+  totals?: AddedTotals;
+  /** Returns the fields that the plugin adds to an attempt in the feed. */
+  attemptFields?: (record: AttemptRecord) => object;
   /** Lets the balance list the rows in the plugin's sources. */
   sourceListing?: SourceListing;
   /** Declares the sources that the plugin receives from, so that they appear in the balance before any message arrives. */

@@ -65,6 +65,7 @@ import { checkChannels, NO_DESK_URL, startNotifier } from './notifications/notif
 import { createHealth } from './status/facts.ts';
 import { createMonitor } from './status/monitor.ts';
 import { startWorker } from './dead-letters/worker.ts';
+import { webPartsOf } from './plugin.ts';
 import { feedTotalsTask } from './totals/totals.ts';
 import { createSchedulerCounter } from './scheduler/counts.ts';
 import { brokerTransport } from './transport/broker.ts';
@@ -259,6 +260,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const showsFailures = login.reading !== 'login';
     const audience = {
       ...shared,
+      parts: await webPartsOf(kinds),
       showsFailures,
       hasLaxConsumer: masking.hasLaxConsumer,
       isIdle,

@@ -1,7 +1,6 @@
 import Type, { type Static, type TProperties } from 'typebox';
 import { StepRecord } from '../../messages/attempt-record.ts';
 import { nullable } from '../../runtime/nullable.ts';
-import { RELEASED } from './released/fields.ts';
 
 // Schemas shared by the feed and the API. Strings are returned as stored, so pages must escape them.
 export { nullable };
@@ -22,7 +21,6 @@ export const Failure = named('Failure', {
 export const SourceTotals = named('SourceTotals', {
   source: Type.String({ description: 'Name of the source, or unknown if a message could not be parsed.' }),
   stored: Type.Integer({ description: 'Messages stored in the destination.' }),
-  ...RELEASED.sourceTotals,
   waiting: Type.Integer({ description: 'Messages that wait for their next attempt, including redriven ones.' }),
   dead: Type.Integer({ description: 'Dead letters that nobody has dealt with yet.' }),
   discarded: Type.Integer({ description: 'Dead letters that an operator has discarded, and canceled messages.' }),
@@ -38,13 +36,10 @@ export const Totals = named('Totals', {
     count: Type.Integer(),
     next_due_at: nullable(Time('When the next one is due'), 'Null if no message is waiting.'),
   }),
-  attempts_needed: Type.Array(
-    Type.Object({ attempt: Type.Integer(), messages: Type.Integer(), ...RELEASED.attemptsNeeded }),
-    {
-      description:
-        'Stored messages by the number of the attempt that succeeded, lowest first. Those with several steps are not included.',
-    },
-  ),
+  attempts_needed: Type.Array(Type.Object({ attempt: Type.Integer(), messages: Type.Integer() }), {
+    description:
+      'Stored messages by the number of the attempt that succeeded, lowest first. Those with several steps are not included.',
+  }),
   dead_by_reason: Type.Array(Type.Object({ reason: Type.String(), count: Type.Integer() }), {
     description: 'Dead letters (state dead) by reason.',
   }),
@@ -62,8 +57,6 @@ export const AttemptEvent = named('AttemptEvent', {
   outcome: Type.Enum(['succeeded', 'retrying', 'dead']),
   source: Type.String(),
   title: nullable(Type.String(), 'Truncated to 240 characters. Null if the message could not be parsed.'),
-  ...RELEASED.titled,
-  ...RELEASED.attempt,
   at: Time('When the attempt ended'),
   duration_ms: nullable(Type.Number(), 'Null if the process crashed before it reported the duration.'),
   error: nullable(Failure, 'Null if it succeeded.'),

@@ -5,7 +5,7 @@ import { call, createSharedSystem } from '../../test/harness/system.ts';
 import { ErrorAnswer } from '../http/errors.ts';
 import { LetterDetails } from './dead-letters/letter.ts';
 import { openFeed } from './feed/client.fixture.ts';
-import { OrderDetails } from './released/routes.ts';
+import { OrderDetails } from '../../plugins/orders/web/fields.ts';
 import { Totals } from './schemas.ts';
 import { get, startAlone, storeOrders, sumOf } from './storefront.fixture.ts';
 
@@ -39,7 +39,7 @@ test('the totals match the destination and every attempt is shown, even after th
   const totals = await get(restarted, '/v0/totals', Totals);
   expect({ ...totals.body, as_of: '' }).toEqual({ ...again.totals(), as_of: '' });
   const [money] = await system.endput<{ revenue: string }>('select sum(price)::text as revenue from orders');
-  expect(totals.body.sources[0]?.revenue).toBe(money?.revenue);
+  expect(totals.body.sources[0]).toHaveProperty('revenue', money?.revenue);
   expect(totals.body.dead_by_reason).toEqual([{ reason: 'attempts_exhausted', count: 12 }]);
 
   // The feed has shown attempts of every outcome.
@@ -56,15 +56,15 @@ test('the totals match the destination and every attempt is shown, even after th
   const id = dead?.message_id ?? '';
   const attempts = [...[1, 2, 3, 4].map((attempt) => [attempt, 'retrying']), [5, 'dead']];
   await eventually(async () => {
-    const { body } = await get(restarted, `/v0/orders/${id}`, OrderDetails);
+    const { body } = await get(restarted, `/v0/messages/${id}`, OrderDetails);
     expect(body).toMatchObject({ state: 'dead', reason: 'attempts_exhausted', history: 'complete' });
     expect(body.timeline.map(({ attempt, outcome }) => [attempt, outcome])).toEqual(attempts);
     expect(new Set(body.timeline.map(({ record }) => record))).toEqual(new Set(['recorded']));
   });
   const { body: letter } = await get(restarted, `/v0/dead-letters/${id}`, LetterDetails);
-  expect(letter).toMatchObject({ state: 'dead', type: 'order', product: dead?.product, history: [], log: 'complete' });
+  expect(letter).toMatchObject({ state: 'dead', type: 'order', title: dead?.title, history: [], log: 'complete' });
   expect(letter.timeline.map(({ attempt, outcome }) => [attempt, outcome])).toEqual(attempts);
-  expect(JSON.parse(letter.body?.text ?? '')).toMatchObject({ message_id: id, order: { product: letter.product } });
+  expect(JSON.parse(letter.body?.text ?? '')).toMatchObject({ message_id: id, order: { product: letter.title } });
 
   // The same process can replay the missed frames.
   const place = other.frames.at(-3);

@@ -48,13 +48,13 @@ export async function askAboutLetters(storefront: OurServer, endput: string) {
     ['summary', () => `${letters}/summary`],
     ['groups', () => `${letters}/groups`],
     ['groups, by source and reason', () => `${letters}/groups?state=dead&source=system_1&reason=invalid_message`],
-    ['groups, search for one product', (n) => `${letters}/groups?product=product%20${1_000 + n}`],
+    ['groups, search for one product', (n) => `${letters}/groups?title=product%20${1_000 + n}`],
     ['newest page', () => `${letters}?state=dead`],
     ['page by time of death', (n) => `${letters}?state=dead&died_before=2026-01-${day(n)}T12:00:00Z`],
     ['page by source', () => `${letters}?state=dead&source=system_2`],
     ['page by cause, source and time', () => `${letters}?state=dead&${cause}&source=system_1&${times}`],
-    ['page, search for one product', (n) => `${letters}?product=product%20${1_000 + n}`],
-    ['page, search for a word in every product name', () => `${letters}?product=product`],
+    ['page, search for one product', (n) => `${letters}?title=product%20${1_000 + n}`],
+    ['page, search for a word in every product name', () => `${letters}?title=product`],
     ['one dead letter', (n) => `${letters}/${ids[n % ids.length]?.id ?? ''}`],
   ]);
 }

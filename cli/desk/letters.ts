@@ -233,7 +233,7 @@ const readLargeBody = ({ web, persist, note }: Terminal, id: string): Promise<Bu
 function lineOf(letter: ExportedLetter, body: Buffer | null): string {
   const json = body ? jsonIn(body) : 'null';
   const field = json === undefined ? `"body_base64":"${body?.toString('base64') ?? ''}"` : `"body":${json}`;
-  return `${escapeControls(`${JSON.stringify({ ...letter, product: undefined, body: undefined }).slice(0, -1)},${field}}`)}\n`;
+  return `${escapeControls(`${JSON.stringify({ ...letter, body: undefined }).slice(0, -1)},${field}}`)}\n`;
 }
 
 /** Returns the bytes as one line of JSON, or undefined if they are not JSON. */

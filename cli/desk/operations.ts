@@ -144,10 +144,9 @@ async function report(terminal: Terminal, first: Operation, { wait, timeout }: W
 const percent = (share: number): string =>
   share.toLocaleString('en-US', { style: 'percent', maximumFractionDigits: 2 });
 
-/** Skips `product`, which is a legacy alias for `title`. */
 const describeFilter = (filter: NonNullable<Operation['filter']>): string =>
   Object.entries(filter)
-    .flatMap(([name, value]) => (name === 'product' ? [] : `${name}=${String(value)}`))
+    .map(([name, value]) => `${name}=${String(value)}`)
     .join(' ');
 
 function verdictOf(operation: Operation, { command, width }: Terminal): string[] {

@@ -3,7 +3,8 @@ import { ApiError } from '../../apis/http/errors.ts';
 import type { HttpServer } from '../../apis/http/http-server.ts';
 import { balanceOf } from '../../apis/web/balance/balance.ts';
 import { Balance } from '../../apis/web/balance/schema.ts';
-import { UnaccountedPage } from '../../apis/web/balance/unaccounted.ts';
+import { unaccountedPageWith } from '../../apis/web/balance/unaccounted.ts';
+import { UnaccountedOrder } from '../../plugins/orders/web/fields.ts';
 import { PageQuery } from '../../apis/web/schemas.ts';
 import type { Total } from '../../db/destination/totals.ts';
 import { listed, fakeLetter } from './fake-letters.ts';
@@ -51,7 +52,7 @@ export function registerMadeUpBooks(app: HttpServer, state: MadeUpDesk): void {
       schema: {
         params: Type.Object({ source: Type.String() }),
         querystring: PageQuery,
-        response: { 200: UnaccountedPage },
+        response: { 200: unaccountedPageWith(UnaccountedOrder.properties) },
       },
     },
     ({ params: { source }, query: { after, limit } }) => {

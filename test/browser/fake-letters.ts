@@ -59,7 +59,7 @@ export const attemptOf = (
 export function fakeLetter(of: Partial<ListedLetter> & { minutesAgo?: number; price?: string } = {}): ListedLetter {
   const { minutesAgo = 3, price = '12.50', ...given } = of;
   const id = given.message_id ?? randomUUID();
-  const product = given.product === undefined ? 'White mug' : given.product;
+  const product = given.title === undefined ? 'White mug' : given.title;
   const died = new Date(Date.now() - minutesAgo * 60_000).toISOString();
   const { reason = 'attempts_exhausted', error_kind = 'transient' } = given;
   const { error_message = 'simulated failure: never succeeds' } = given;
@@ -86,7 +86,6 @@ export function fakeLetter(of: Partial<ListedLetter> & { minutesAgo?: number; pr
     ...deathOf({ reason, error_kind, error_message }),
     error_stack: `Error: ${error_message}\n    at handle (file:///shop/kinds/order.ts:12:11)`,
     title: product,
-    product,
     cycle: 0,
     attempt: attempts,
     first_seen_at: died,
@@ -110,12 +109,12 @@ export const fakeLetters = (): MadeUpLetter[] =>
     const source = index % 3 === 0 ? 'system_2' : 'system_1';
     const minutesAgo = 1 + index / 2;
     const product = ['White mug', 'Oak desk', 'Linen shirt', 'Trail shoes', 'Olive oil'][index % 5] ?? '';
-    if (index % 4 < 2) return fakeLetter({ source, minutesAgo, product });
+    if (index % 4 < 2) return fakeLetter({ source, minutesAgo, title: product });
     if (index % 4 === 2)
       return fakeLetter({
         source,
         minutesAgo,
-        product,
+        title: product,
         price: '-1.00',
         reason: 'invalid_message',
         error_kind: 'invalid_message',
@@ -124,7 +123,7 @@ export const fakeLetters = (): MadeUpLetter[] =>
     return fakeLetter({
       source,
       minutesAgo,
-      product,
+      title: product,
       reason: 'refused_by_endput',
       error_kind: 'refused_by_endput',
       error_message: `value "${index * 1_000_003}" is out of range for type integer`,
@@ -133,7 +132,7 @@ export const fakeLetters = (): MadeUpLetter[] =>
 
 /** Filters letters like the real desk. */
 export function listed(letters: readonly MadeUpLetter[], filter: Static<typeof LetterFilter> = {}): ListedLetter[] {
-  const { state, source, kind, reason, cause_key, q, title = q, product = title, died_from, died_before } = filter;
+  const { state, source, kind, reason, cause_key, q, title = q, died_from, died_before } = filter;
   return letters
     .filter((letter): letter is ListedLetter => letter.state === 'dead' || letter.state === 'discarded')
     .filter(
@@ -143,7 +142,7 @@ export function listed(letters: readonly MadeUpLetter[], filter: Static<typeof L
         (kind === undefined || letter.kind === kind) &&
         (reason === undefined || letter.reason === reason) &&
         (cause_key === undefined || letter.cause_key === cause_key) &&
-        (product === undefined || (letter.product ?? '').toLowerCase().includes(product.toLowerCase())) &&
+        (title === undefined || (letter.title ?? '').toLowerCase().includes(title.toLowerCase())) &&
         (died_from === undefined || Date.parse(letter.died_at) >= Date.parse(died_from)) &&
         (died_before === undefined || Date.parse(letter.died_at) < Date.parse(died_before)),
     );
@@ -166,12 +165,7 @@ export function groupsOf(letters: readonly ListedLetter[]): Static<typeof Letter
       last_died_at: died.at(-1) ?? '',
       sources: countBy(members, ({ source }) => source).map(([source, of]) => ({ source, count: of })),
       kinds: countBy(members, ({ kind }) => kind).map(([kind, count]) => ({ kind, count })),
-      example: {
-        message_id: first.message_id,
-        title: first.title,
-        product: first.product,
-        error_message: first.error_message,
-      },
+      example: { message_id: first.message_id, title: first.title, error_message: first.error_message },
     };
   });
   return made.sort((a, b) => b.count - a.count);

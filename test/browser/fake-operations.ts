@@ -117,7 +117,7 @@ function actOn(operation: MadeUpOperation, letter: MadeUpLetter, desk: MadeUpDes
   if (edited) {
     const { text, source, product } = edited;
     const body = { encoding: 'utf8', text, bytes: Buffer.byteLength(text), cut: false };
-    Object.assign(letter, { body, source, title: product, product, ifRedriven: 'stored' });
+    Object.assign(letter, { body, source, title: product, ifRedriven: 'stored' });
   }
 }
 

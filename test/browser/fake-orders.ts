@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { MessageDetails } from '../../apis/web/messages/details.ts';
-import type { OrderDetails } from '../../apis/web/released/routes.ts';
+import type { OrderDetails } from '../../plugins/orders/web/fields.ts';
 import type { JobState } from '../../messages/job-state.ts';
 import type { StoredOrder } from '../../plugins/orders/web/orders.ts';
 import { ID } from './fake-id.ts';

@@ -1,6 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { bestSellers, type Product } from '../../plugins/orders/web/products.ts';
-import type { AttemptEvent, Totals } from '../../apis/web/schemas.ts';
+import type { attemptFields, Revenue } from '../../plugins/orders/web/fields.ts';
+import type { AttemptEvent, SourceTotals, Totals } from '../../apis/web/schemas.ts';
 import type { Feed } from '../../apis/web/feed/feed.ts';
 
 const NAMES = [
@@ -14,8 +15,11 @@ const NAMES = [
   'Kettle',
 ];
 
+type OrderAttempt = AttemptEvent & ReturnType<typeof attemptFields>;
+type ShopTotals = Omit<Totals, 'sources'> & { sources: (SourceTotals & Revenue)[] };
+
 /** An attempt that has just finished, as in the feed. */
-export function fakeAttempt(of: Partial<AttemptEvent> = {}): AttemptEvent {
+export function fakeAttempt(of: Partial<OrderAttempt> = {}): OrderAttempt {
   const outcome = of.outcome ?? 'succeeded';
   const at = of.at ?? new Date().toISOString();
   return {
@@ -25,8 +29,7 @@ export function fakeAttempt(of: Partial<AttemptEvent> = {}): AttemptEvent {
     outcome,
     source: 'system_1',
     source_id: 149,
-    title: of.product === undefined ? 'White mug' : of.product,
-    product: 'White mug',
+    title: 'White mug',
     price: '12.50',
     at,
     duration_ms: 3.2,
@@ -38,7 +41,9 @@ export function fakeAttempt(of: Partial<AttemptEvent> = {}): AttemptEvent {
 }
 
 /** Totals of two sources, zero by default. */
-export function fakeTotals(of: { stored?: number; dead?: number; waiting?: number; revenue?: string } = {}): Totals {
+export function fakeTotals(
+  of: { stored?: number; dead?: number; waiting?: number; revenue?: string } = {},
+): ShopTotals {
   const { stored = 0, dead = 0, waiting = 0, revenue = '0.00' } = of;
   const none = { stored: 0, revenue: '0.00', waiting: 0, dead: 0, discarded: 0 };
   return {
@@ -48,7 +53,7 @@ export function fakeTotals(of: { stored?: number; dead?: number; waiting?: numbe
       { ...none, source: 'system_2' },
     ],
     waiting: { count: waiting, next_due_at: waiting > 0 ? new Date(Date.now() + 7_000).toISOString() : null },
-    attempts_needed: stored > 0 ? [{ attempt: 1, messages: stored, orders: stored }] : [],
+    attempts_needed: stored > 0 ? [{ attempt: 1, messages: stored }] : [],
     dead_by_reason: dead > 0 ? [{ reason: 'attempts_exhausted', count: dead }] : [],
   };
 }
@@ -104,7 +109,7 @@ export function startBusyShop({ feed }: { feed: Feed }, attemptsPerSecond: numbe
       feed.attempt(
         source,
         outcome,
-        () => fakeAttempt({ outcome, source, source_id: attempts, product: name, price, ...position }),
+        () => fakeAttempt({ outcome, source, source_id: attempts, title: name, price, ...position }),
         position,
       );
     }

@@ -5,7 +5,7 @@ import { ApiError } from '../../apis/http/errors.ts';
 import { createFeed } from '../../apis/web/feed/feed.ts';
 import { createFeedClients, registerFeedSocket, feedTasks } from '../../apis/web/feed/socket.ts';
 import { createWebMetrics } from '../../apis/web/metrics.ts';
-import type { OrderDetails } from '../../apis/web/released/routes.ts';
+import type { OrderDetails } from '../../plugins/orders/web/fields.ts';
 import { OrderPage, OrderQuery, type StoredOrder } from '../../plugins/orders/web/orders.ts';
 import { PAGE_POLICY, registerPages } from '../../apis/pages/files.ts';
 import type { Pages } from '../../apis/pages/markup.ts';

@@ -26,8 +26,8 @@ test('lists the frames of the schema', () => {
 });
 
 test('lists the fields of a snapshot and of a delta', () => {
-  // The text describes the first three, and demo/orders.md the last one.
-  const place = ['type', 'copy_id', 'seq', 'products'];
+  // The text describes these.
+  const place = ['type', 'copy_id', 'seq'];
   const partsOf = (schema: { properties: object }) =>
     Object.keys(schema.properties).filter((part) => !place.includes(part));
   const documented = tableOf(feed, 'field', 'in').map(([part = '', where = '']) => [spansOf(part)[0] ?? '', where]);

@@ -111,7 +111,7 @@ test('in a database of the user, a role without other permissions stores message
     ]),
   );
   await eventually(async () =>
-    expect((await call(storefront, 'GET', `/v0/orders/${hot}`)).body).toMatchObject({
+    expect((await call(storefront, 'GET', `/v0/messages/${hot}`)).body).toMatchObject({
       state: 'stored',
       timeline: [{ outcome: 'dead' }, { outcome: 'succeeded' }],
     }),

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openFeed } from '../../apis/web/feed/client.fixture.ts';
 import type { MyOrderDetails } from '../../plugins/orders/web/my-orders.ts';
 import { LaneList } from '../../apis/web/lanes/lanes.ts';
-import { OrderDetails } from '../../apis/web/released/routes.ts';
+import { OrderDetails } from '../../plugins/orders/web/fields.ts';
 import { get } from '../../apis/web/storefront.fixture.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -74,7 +74,7 @@ test('the steps of a purchase are in its timeline, and its customer is not publi
   expect(purchase).toEqual(paid);
   expect(await stockOf(MUG.id)).toBe(stock - MUG.quantidade);
   await eventually(async () => {
-    const { body } = await get(storefront, `/v0/orders/${id}`, OrderDetails);
+    const { body } = await get(storefront, `/v0/messages/${id}`, OrderDetails);
     expect(body.order?.product).toBe('Caneca branca');
     expect(body.timeline.map(({ step, outcome }) => [step, outcome])).toEqual([
       ['validate', 'advanced'],

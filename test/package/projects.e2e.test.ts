@@ -50,7 +50,7 @@ test('examples/own-kind: messages are received over HTTP, stored, and can be edi
   expect(await call(storefront, 'GET', '/v0/totals')).toMatchObject({ status: 401 });
   await eventually(async () =>
     expect((await call(storefront, 'GET', letter, undefined, token)).body).toMatchObject({
-      ...{ type: 'reading', product: 'cellar', reason: 'invalid_message' },
+      ...{ type: 'reading', title: 'cellar', reason: 'invalid_message' },
       error_message: '-300 °C is below absolute zero',
     }),
   );
@@ -63,7 +63,7 @@ test('examples/own-kind: messages are received over HTTP, stored, and can be edi
   const edited = { message_id: cold.message_id, sensor: 'cellar', celsius: -3 };
   await eventually(async () => expect(await readings()).toEqual([edited, stored]));
   await eventually(async () =>
-    expect((await call(storefront, 'GET', `/v0/orders/${cold.message_id}`, undefined, token)).body).toMatchObject({
+    expect((await call(storefront, 'GET', `/v0/messages/${cold.message_id}`, undefined, token)).body).toMatchObject({
       state: 'stored',
       timeline: [{ outcome: 'dead' }, { outcome: 'succeeded' }],
     }),

@@ -101,7 +101,6 @@ const operation = (
   rate: null,
   canary: null,
   started_at: '',
-  ordered_at: '',
   finished_at: null,
   messages: { total: 120, waiting: 20, sent: 90, stored: 60, dead_again: 10, skipped: 10, ...messages },
   ...of,

@@ -76,7 +76,7 @@ test('a purchase comes from its source with its first step, and its later steps 
   const now = 1_000_000;
   const feed = createFeed({ copyId: 'copy', maxAttempts: 5, now });
   const page = createFeedState();
-  feed.arrived({ message_id: '1', source: 'storefront', title: 'Mug', product: 'Mug', at: '' });
+  feed.arrived({ message_id: '1', source: 'storefront', title: 'Mug', at: '' });
   feed.attempt('storefront', 'succeeded', undefined, { cycle: 0, attempt: 1, step: 5 });
   feed.attempt('storefront', 'succeeded', undefined, { cycle: 0, attempt: 1, step: 2, isEarly: true });
   page.apply(JSON.parse(String(feed.flush(now + 2_000)?.bytes)) as Delta);

@@ -40,7 +40,7 @@ const ROUTES = {
     ...['GET /v0/totals', 'GET /v0/orders', 'GET /v0/products', 'GET /pedido', 'POST /v0/sign-up'],
   ],
   reading: [
-    ...['GET /v0/overview', 'GET /v0/messages', 'GET /v0/messages/:message_id', 'GET /v0/orders/:message_id'],
+    ...['GET /v0/overview', 'GET /v0/messages', 'GET /v0/messages/:message_id'],
     ...['GET /v0/dead-letters', 'GET /v0/dead-letters/summary', 'GET /v0/dead-letters/groups'],
     ...['GET /v0/queues', 'GET /v0/queue', 'GET /v0/queue/deaths'],
     ...['', '/body', '/original'].map((part) => `GET /v0/dead-letters/:message_id${part}`),
@@ -69,8 +69,8 @@ const ROUTES = {
 };
 type Need = keyof typeof ROUTES;
 
-/** These handlers decide for themselves, once they have looked for the message. */
-const DECIDING = ['/v0/messages/:message_id', '/v0/orders/:message_id'];
+/** This handler decides for itself, once it has looked for the message. */
+const DECIDING = ['/v0/messages/:message_id'];
 /** The status of a request that got past the guard. It never reaches its handler. */
 const ADMITTED = 299;
 

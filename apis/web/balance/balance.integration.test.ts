@@ -8,7 +8,8 @@ import { ErrorAnswer } from '../../http/errors.ts';
 import { get } from '../storefront.fixture.ts';
 import { askBalance } from '../../../cli/desk/balance.ts';
 import { Balance } from './schema.ts';
-import { UnaccountedPage } from './unaccounted.ts';
+import { UnaccountedOrder } from '../../../plugins/orders/web/fields.ts';
+import { unaccountedPageWith } from './unaccounted.ts';
 
 let system: Awaited<ReturnType<typeof createSharedSystem>>;
 let sources: [OurService, OurService];
@@ -39,7 +40,13 @@ afterAll(() => system.stop());
 const untilBalance = (expected: object) =>
   eventually(async () => expect((await get(storefront, '/v0/balance', Balance)).body).toMatchObject(expected));
 const unaccounted = async (query = '') =>
-  (await get(storefront, `/v0/balance/${names[0]}/unaccounted?${query}`, UnaccountedPage)).body;
+  (
+    await get(
+      storefront,
+      `/v0/balance/${names[0]}/unaccounted?${query}`,
+      unaccountedPageWith(UnaccountedOrder.properties),
+    )
+  ).body;
 const expectExitCode = async (code: number) => expect((await askBalance({}, storefront.url)).code).toBe(code);
 
 test('the books balance, and make balance reports it', async () => {

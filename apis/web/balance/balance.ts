@@ -15,7 +15,7 @@ import type { Services } from '../services.ts';
 import { sumOf } from '../by-kind.ts';
 import type { ReceivingSource } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
-import { nothingOf, shownTotals } from '../totals/totals.ts';
+import { nothingOf, shownTotals } from '../totals/shown.ts';
 import { type SchedulerCounts, restingOf } from '../scheduler/counts.ts';
 import { createReceivedReader, exportReceived, receivedBalanceOf, type ReceivedSource } from './received.ts';
 import { Balance } from './schema.ts';

@@ -1,10 +1,9 @@
-import Type, { type Static } from 'typebox';
+import Type, { type Static, type TProperties } from 'typebox';
 import { readUnknownMessages } from '../../../db/destination/totals.ts';
 import { shownKeyOf } from '../../../messages/table-patterns.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { SourceApi } from '../configuration.ts';
-import { RELEASED } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { named, Next, PageQuery } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -15,16 +14,19 @@ const UnaccountedRow = Type.Object({
   table: Type.Optional(Type.String({ description: 'The attached table.' })),
   kind: Type.Optional(Type.String({ description: 'The kind whose message is missing.' })),
   key: Type.Optional(Type.Record(Type.String(), Type.String(), { description: 'The key of the row in that table.' })),
-  ...RELEASED.unaccountedRow,
 });
-export const UnaccountedPage = named('UnaccountedPage', {
-  rows: Type.Array(UnaccountedRow),
-  next: Next,
-  looked_at: Type.Integer({ description: 'Number of source rows that were checked for this page.' }),
-  note: Type.Optional(
-    Type.String({ description: 'Only set if the source has messages that this list cannot contain.' }),
-  ),
-});
+
+/** The schema of a page whose rows also have these fields. */
+export const unaccountedPageWith = <Fields extends TProperties>(fields: Fields) =>
+  named('UnaccountedPage', {
+    rows: Type.Array(Type.Object({ ...UnaccountedRow.properties, ...fields })),
+    next: Next,
+    looked_at: Type.Integer({ description: 'Number of source rows that were checked for this page.' }),
+    note: Type.Optional(
+      Type.String({ description: 'Only set if the source has messages that this list cannot contain.' }),
+    ),
+  });
+export const UnaccountedPage = unaccountedPageWith({});
 
 const NOTE_ON_SENT =
   'Messages of ingestion.send cannot be listed, because the outbox keeps no copy. docs/recovery.md says how to find lost ones and send them again.';
@@ -34,6 +36,7 @@ export function registerUnaccounted(
   { pool, kinds, sourceApis, guard }: Services,
   listings: readonly SourceListing[],
 ): void {
+  const added: object = listings.reduce<TProperties>((all, { fields }) => ({ ...all, ...fields }), {});
   const schema = {
     tags: ['balance'],
     summary: 'List published rows of a source that the destination does not have',
@@ -42,7 +45,10 @@ export function registerUnaccounted(
       'their first attempt. A page checks up to 10,000 rows, so it may be empty and still have a `next`.',
     params: Type.Object({ source: Type.String({ minLength: 1, maxLength: 63 }) }),
     querystring: PageQuery,
-    response: { 200: UnaccountedPage, ...errorAnswers({ 404: 'SOURCE_API_URLS does not contain this source.' }) },
+    response: {
+      200: unaccountedPageWith({ ...added }),
+      ...errorAnswers({ 404: 'SOURCE_API_URLS does not contain this source.' }),
+    },
   };
   app.get(
     '/v0/balance/:source/unaccounted',
@@ -112,6 +118,8 @@ interface SourcePage {
 /** Lets a plugin list the rows of its own source, which has no `/v0/rows` route. */
 export interface SourceListing {
   kind: string;
+  /** The fields that its rows have in addition. */
+  fields: TProperties;
   read: (api: SourceApi, query: URLSearchParams) => Promise<SourcePage>;
 }
 

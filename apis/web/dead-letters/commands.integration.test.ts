@@ -151,7 +151,7 @@ test('an operation reports why its canary stopped it, and the outcome of each me
   expect(again.map((one) => one.message_id)).toEqual(ids.slice(8, 11).sort());
   // The failure before the redrive, not the new one.
   expect(again[0]).toMatchObject({ cycle: 0, attempt: 5, error_message: 'the shop is closed' });
-  expect(Date.parse(again[0]?.acted_at ?? '')).toBeGreaterThanOrEqual(Date.parse(redrive.ordered_at));
+  expect(Date.parse(again[0]?.acted_at ?? '')).toBeGreaterThanOrEqual(Date.parse(redrive.started_at));
   expect((await messages('?state=marked')).messages).toEqual([]);
   expect(await ask(Operation, 200, 'POST', `${own}/resume`)).toMatchObject({ state: 'running', stopped_by: null });
 
@@ -182,7 +182,7 @@ test('an impossible command is refused with the reason and changes nothing', asy
       refused(400, 'INVALID_REQUEST', `${LETTERS}/restore`, { ...one, comment: text }),
       refused(400, 'INVALID_REQUEST', `${LETTERS}/${id}/edit`, { body: bodyOf(id), cycle: 0, comment: text }),
       refused(400, 'INVALID_REQUEST', `${LETTERS}/redrive`, { selection: { filter: { source: text } } }),
-      refused(400, 'INVALID_REQUEST', `${LETTERS}/redrive`, { selection: { filter: { product: text } } }),
+      refused(400, 'INVALID_REQUEST', `${LETTERS}/redrive`, { selection: { filter: { title: text } } }),
     ]);
     for (const message of said) expect(message).toMatch(/ Remove that character/);
   }

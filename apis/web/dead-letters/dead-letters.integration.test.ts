@@ -51,7 +51,7 @@ test('dead letters are grouped by cause, filtered, paged and counted', async () 
         { source: 'system_1', count: 5 },
         { source: 'system_2', count: 3 },
       ],
-      example: { message_id: closed.at(-1), product: 'a thing', error_message: 'the shop is closed' },
+      example: { message_id: closed.at(-1), title: 'a thing', error_message: 'the shop is closed' },
     },
     { count: 4, cause: 'price … of order # is wrong', example: { message_id: tea.at(-1) } },
   ]);
@@ -78,12 +78,12 @@ test('dead letters are grouped by cause, filtered, paged and counted', async () 
     expect(found).toEqual(expected);
   }
   const causeKey = first.groups[1]?.cause_key.toUpperCase() ?? '';
-  expect(await idsOf(`cause_key=${causeKey}&product=tea&source=system_1&reason=attempts_exhausted`)).toEqual(
+  expect(await idsOf(`cause_key=${causeKey}&title=tea&source=system_1&reason=attempts_exhausted`)).toEqual(
     tea.toReversed(),
   );
   const [, one = ''] = tea;
   expect(await letters(`message_id=${one.toUpperCase()}`)).toMatchObject({
-    dead_letters: [{ message_id: one, state: 'dead', attempt: 5, cycle: 0, product: 'Green tea 2' }],
+    dead_letters: [{ message_id: one, state: 'dead', attempt: 5, cycle: 0, title: 'Green tea 2' }],
     next: null,
   });
   expect(await idsOf(`message_id=${one}&source=system_2`)).toEqual([]);
@@ -178,17 +178,18 @@ test('invalid queries are refused, and filters that can never match find nothing
     '?died_before=2026-13-01',
     '?died_from=0000-01-01',
     '?more=1',
-    `?product=${'x'.repeat(257)}`,
+    `?title=${'x'.repeat(257)}`,
+    '?product=tea',
     '/groups?after=1',
     '/no-id',
   ]) {
     expect((await ask(ErrorAnswer, 400, 'GET', `${LETTERS}${path}`)).code, path).toBe('INVALID_REQUEST');
   }
   for (const query of [
-    'product=%00',
+    'title=%00',
     'source=%00',
-    'product=%F0%9F%8E%89',
-    'product=%27%3B--',
+    'title=%F0%9F%8E%89',
+    'title=%27%3B--',
     'died_from=2999-01-01',
     `after=-9007199254740991~${randomUUID()}`,
   ]) {

@@ -14,7 +14,6 @@ import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import { withoutUndefined } from '../../../runtime/options.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { byKind, groupedBy, KindQuery, namesAsked, sumOf } from '../by-kind.ts';
-import { RELEASED, titled } from '../released/fields.ts';
 import { abortedOnClose, onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -68,7 +67,6 @@ export const LetterGroup = named('LetterGroup', {
   example: Type.Object({
     message_id: Type.String(),
     title: nullable(Type.String(), 'Null if the body has none.'),
-    ...RELEASED.titled,
     error_message: Type.String(),
   }),
 });
@@ -127,7 +125,7 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     return rows.map(({ facts, ...row }) => ({
       ...shown(row),
       ...shownFacts(facts),
-      ...titled(row.title),
+      title: row.title,
       ...(holding.has(row.messageId) && { holds_wait: true }),
       ...withoutUndefined({ preview: previews.get(row.messageId) }),
     }));
@@ -194,5 +192,5 @@ const shownGroup = ({ parts, queues, ...group }: KnownGroup, kinds: Kinds): Stat
   ...(queues && { queues: queues.map(({ queue, letters }) => ({ queue, count: letters })) }),
   sources: groupedBy(parts, ({ source }) => source).map(([source, own]) => ({ source, count: sumOf(own, 'letters') })),
   kinds: byKind(parts, kinds).map(([kind, own]) => ({ kind, count: sumOf(own, 'letters') })),
-  example: { ...shown(group.example), ...titled(group.example.title) },
+  example: shown(group.example),
 });

@@ -4,7 +4,6 @@ import { findDeadLetter, MAX_SHOWN_BYTES, readDeadLetters } from '../../../db/de
 import { readLetterBodies } from '../../../db/destination/dead-letters/bodies.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { withoutHidden } from '../messages/content.ts';
-import { titled } from '../released/fields.ts';
 import { abortedOnClose, onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
 import { filterFields, resolveLetterFilter, Unread } from './filter.ts';
@@ -57,9 +56,7 @@ export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterSe
       const letter = found[index];
       if (!letter) return [];
       const content = body && encoded(withoutHidden(kinds, letter, body));
-      return [
-        { ...shown({ ...letter, ...stored }), ...shownFacts(letter.facts), ...titled(letter.title), body: content },
-      ];
+      return [{ ...shown({ ...letter, ...stored }), ...shownFacts(letter.facts), body: content }];
     });
     // Concurrent redrives can shorten a page, so only an empty page marks the end.
     const last = id === undefined ? found[bodies.length - 1] : undefined;

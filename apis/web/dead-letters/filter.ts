@@ -11,7 +11,6 @@ import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
-import { RELEASED } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
 import { FateName } from './letter-facts.ts';
@@ -94,7 +93,6 @@ export const filterFields = {
         'A field that no letter has is an error.',
     }),
   ),
-  ...RELEASED.filter,
   died_from: Type.Optional(TimeAsked('Only messages dead-lettered at this time or later')),
   died_before: Type.Optional(TimeAsked('Only messages dead-lettered before this time')),
 };
@@ -109,17 +107,15 @@ export function readLetterFilter(
   kinds: Kinds,
 ): DeadLetterFilter | undefined {
   delete asked.where;
-  if (title !== undefined && title !== (asked.product ?? title))
-    throw invalidRequest('"product" is a deprecated name of "title". Send only "title".');
-  const { source, product = title, cause_key, died_from, died_before } = asked;
-  const texts = [source, kind, asked.queue, product, q, ...(anyKind ?? []), ...(asked.queues ?? [])];
+  const { source, cause_key, died_from, died_before } = asked;
+  const texts = [source, kind, asked.queue, title, q, ...(anyKind ?? []), ...(asked.queues ?? [])];
   if (!texts.every((text = '') => isPlain(text))) return undefined;
   const names = namesAsked(kind, kinds);
   return {
     ...asked,
     ...(names && { kinds: names }),
     ...(anyKind && { any_kind: anyKind.flatMap((name) => namesFor(name, kinds)) }),
-    ...(product !== undefined && { product }),
+    ...(title !== undefined && { product: title }),
     ...(cause_key !== undefined && { cause_key: cause_key.toLowerCase() }),
     ...(died_from !== undefined && { died_from: readTime('died_from', died_from) }),
     ...(died_before !== undefined && { died_before: readTime('died_before', died_before) }),

@@ -33,7 +33,6 @@ import { TimelineAttempt } from '../messages/timeline.ts';
 import { readRelatives, Relatives } from '../messages/relatives.ts';
 import { meaningsOf, readShownSends, Sends } from '../messages/sends.ts';
 import { foreignLettersIn } from '../plugin.ts';
-import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -65,7 +64,6 @@ export const Letter = named('Letter', {
   ...FactFields.properties,
   cause_key: Type.String(),
   title: nullable(Type.String(), 'Null if the body has none.'),
-  ...RELEASED.titled,
   cycle: Type.Integer({ description: 'Number of redrives.' }),
   attempt: Type.Integer({ description: 'The attempt after which it was dead-lettered.' }),
   first_seen_at: Time('When an attempt failed for the first time'),
@@ -309,7 +307,7 @@ function shownDetails(
     ...shownFacts(letter.facts),
     error_kind: error?.kind ?? null,
     error_message: error?.message ?? null,
-    ...titled(letter.title),
+    title: letter.title,
     died_at: diedAt?.toISOString() ?? null,
     type: letter.kind,
     headers: traceparent === undefined ? {} : { traceparent },

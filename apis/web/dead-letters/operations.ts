@@ -26,7 +26,6 @@ import { LetterFilter, Unread } from './filter.ts';
 import { FateName } from './letter-facts.ts';
 import { Death } from './letter.ts';
 import { UnknownFates } from './selection.ts';
-import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 
@@ -101,7 +100,6 @@ export const Operation = named('Operation', {
     'Null if the operation has no canary.',
   ),
   started_at: Time('When the operation was started'),
-  ...RELEASED.operation,
   finished_at: nullable(Time('When everything was sent, or the operation was cancelled'), 'Null until then.'),
   messages: Type.Object(
     {
@@ -299,7 +297,7 @@ export function shownOperation(
     kinds: [...new Set(operation.kinds.map((name) => currentName(name, kinds)))].sort(),
     ...(to && { to }),
     ...(hasOnlyLetters && { sends_back: true }),
-    filter: filter && { ...askedFilter(filter), ...(filter.product !== undefined && titled(filter.product)) },
+    filter: filter && askedFilter(filter),
     started_at: operation.orderedAt.toISOString(),
     stopped_by:
       state === 'stopped'

@@ -1,5 +1,5 @@
 import type { ConsumeMessage } from 'amqplib';
-import { endedEarly, stepRecordOf, type AttemptRecord } from '../../../messages/attempt-record.ts';
+import { endedEarly, stepRecordOf, titleOfRecord, type AttemptRecord } from '../../../messages/attempt-record.ts';
 import { claimedSource } from '../../../messages/body.ts';
 import { HIDDEN } from '../../../messages/hide.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -14,8 +14,8 @@ import type { Logger } from '../../../runtime/logger.ts';
 import { isProgrammingError, logFailure } from '../../../runtime/programming-errors.ts';
 import type { Task } from '../../../runtime/tasks.ts';
 import type { WebMetrics } from '../metrics.ts';
+import type { WebPart } from '../plugin.ts';
 import type { QueueDepths } from '../queue-depths.ts';
-import { orderFieldsOf, titled, titleOfRecord } from '../released/fields.ts';
 import type { AttemptEvent } from '../schemas.ts';
 import { type Feed, shortened } from './feed.ts';
 
@@ -25,6 +25,7 @@ const MESSAGES_AT_ONCE = 4;
 export interface Audience {
   onAttempts: () => void;
   kinds: Kinds;
+  parts: readonly WebPart[];
   feed: Feed;
   /** If false, failed attempts are counted but not listed, so that their errors are not exposed on a feed that needs no login. */
   showsFailures: boolean;
@@ -89,7 +90,7 @@ async function listen(subscription: Subscription, options: ListenerOptions): Pro
 }
 
 function emit({ content, properties }: ConsumeMessage, audience: Audience): void {
-  const { kinds, feed, metrics } = audience;
+  const { feed, metrics } = audience;
   let records: AttemptRecord[];
   let tally: Tally | undefined;
   try {
@@ -104,14 +105,14 @@ function emit({ content, properties }: ConsumeMessage, audience: Audience): void
     feed.successes(
       sourceOf(tally.example),
       tally,
-      attemptEventOf({ ...shownRecord(tally.example, audience), outcome: 'succeeded' }, kinds),
+      attemptEventOf({ ...shownRecord(tally.example, audience), outcome: 'succeeded' }, audience),
     );
   showAttempts(records, audience);
 }
 
 /** If the records are a sample of `count` attempts, each of them is counted several times. */
 export function showAttempts(records: readonly AttemptRecord[], audience: Audience, count = records.length): void {
-  const { kinds, feed, showsFailures, metrics } = audience;
+  const { feed, showsFailures, metrics } = audience;
   audience.onAttempts();
   metrics.attempts.inc(count);
   for (const [index, given] of records.entries()) {
@@ -126,12 +127,12 @@ export function showAttempts(records: readonly AttemptRecord[], audience: Audien
     };
     if (outcome !== 'advanced') {
       const isShown = showsFailures || outcome === 'succeeded';
-      const make = () => attemptEventOf({ ...record, outcome }, kinds);
+      const make = () => attemptEventOf({ ...record, outcome }, audience);
       feed.attempt(sourceOf(record), outcome, isShown ? make : undefined, position, weight);
     } else if (cycle === 0 && processing.processing_attempts === 1) {
       const { message_id, processed_at: at } = record;
       const kind = record.kind !== undefined && { kind: shortened(record.kind) };
-      feed.arrived({ message_id, ...kind, source: sourceOf(record), ...shortTitleOf(record), at });
+      feed.arrived({ message_id, ...kind, source: sourceOf(record), title: shortTitleOf(record), at });
     }
   }
 }
@@ -145,11 +146,13 @@ function shownRecord(record: AttemptRecord, { hasLaxConsumer }: Audience): Attem
 /** The source of a message, or `unknown` if the message could not be parsed. */
 export const sourceOf = (record: AttemptRecord): string => claimedSource(record) ?? 'unknown';
 
-function attemptEventOf(record: AttemptRecord & Pick<AttemptEvent, 'outcome'>, kinds: Kinds): AttemptEvent {
+function attemptEventOf(
+  record: AttemptRecord & Pick<AttemptEvent, 'outcome'>,
+  { kinds, parts }: Audience,
+): AttemptEvent {
   const { processing, outcome, error } = record;
-  const { source_id, price } = orderFieldsOf(record.order);
   const limit = record.max_attempts ?? kinds.get(record.kind ?? '')?.retries?.attempts;
-  return {
+  const event: AttemptEvent = {
     message_id: record.message_id,
     ...(record.kind !== undefined && { kind: shortened(record.kind) }),
     cycle: record.cycle,
@@ -157,9 +160,7 @@ function attemptEventOf(record: AttemptRecord & Pick<AttemptEvent, 'outcome'>, k
     ...(limit !== undefined && { max_attempts: limit }),
     outcome,
     source: sourceOf(record),
-    ...shortTitleOf(record),
-    source_id,
-    price: shortenedOrNull(price ?? undefined),
+    title: shortTitleOf(record),
     at: record.processed_at,
     duration_ms: record.duration_ms ?? null,
     error: error ? { kind: error.kind, message: shortened(error.message) } : null,
@@ -167,12 +168,15 @@ function attemptEventOf(record: AttemptRecord & Pick<AttemptEvent, 'outcome'>, k
     next_attempt_at: record.next_attempt_at ?? null,
     ...stepRecordOf(record),
   };
+  for (const { attemptFields } of parts) Object.assign(event, attemptFields?.(record));
+  return event;
 }
 
-const shortTitleOf = (record: AttemptRecord) => titled(shortenedOrNull(titleOfRecord(record)));
+function shortTitleOf(record: AttemptRecord): string | null {
+  const title = titleOfRecord(record);
+  return title === undefined ? null : shortened(title);
+}
 
 /** Transient failures are only dead-lettered once attempts are exhausted. For any other failure, the error kind is the reason. */
 const deadLetterReason = (kind: string | undefined): string =>
   kind === undefined || kind === 'transient' ? 'attempts_exhausted' : kind;
-
-const shortenedOrNull = (text: string | undefined): string | null => (text === undefined ? null : shortened(text));

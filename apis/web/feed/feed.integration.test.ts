@@ -130,7 +130,7 @@ test('totals are updated during an outage of the broker, and attempts are shown 
     return events[0];
   });
   expect(seen).toMatchObject({
-    ...{ message_id: record.message_id, source: 'system_9', source_id: 1, title: '<b>', product: '<b>', price: '1.00' },
+    ...{ message_id: record.message_id, source: 'system_9', source_id: 1, title: '<b>', price: '1.00' },
     ...{ outcome: 'retrying', attempt: 2, error: { kind: 'transient', message: 'why' }, duration_ms: null },
   });
   page.close();

@@ -30,7 +30,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
   const sample = createAttemptSample();
   const attemptRates = createAttemptRates(options.now);
   const connecting = { state: 'connecting', since: iso(options.now) } as const;
-  const state: Omit<Snapshot, 'type' | 'copy_id' | 'seq' | 'at' | 'because' | 'products'> = {
+  const state: Omit<Snapshot, 'type' | 'copy_id' | 'seq' | 'at' | 'because'> = {
     max_attempts: options.maxAttempts,
     connections: { endput: connecting, broker: connecting },
     totals: null,
@@ -40,9 +40,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
     queues: { primary_ready: null },
   };
   /** Plugin lists by name, as of the last frame. */
-  const lists: Record<string, FeedList> & Pick<Snapshot, 'products'> = {
-    products: { keys: [], changed: [], count: 0 },
-  };
+  const lists: Record<string, FeedList> = {};
   /** Changes since the last frame. `lists` holds complete lists, not diffs. */
   let noted: Partial<Pick<Delta, 'totals' | 'queues' | 'connections' | 'arrivals'>> & {
     lists?: Record<string, ListContent>;

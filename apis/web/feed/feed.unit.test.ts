@@ -19,10 +19,7 @@ const event = (outcome: AttemptEvent['outcome'], at = START): AttemptEvent => ({
   attempt: 1,
   outcome,
   source: 'system_1',
-  source_id: 1,
   title: 'Tea',
-  product: 'Tea',
-  price: '1.00',
   at: new Date(at).toISOString(),
   duration_ms: 0.1,
   error: null,
@@ -39,7 +36,7 @@ const product = (key: string, orders: number, name = key): Product => ({
 });
 const totals = (stored: number): Totals => ({
   as_of: new Date(START).toISOString(),
-  sources: [{ source: 'system_1', stored, revenue: '1.00', waiting: 0, dead: 0, discarded: 0 }],
+  sources: [{ source: 'system_1', stored, waiting: 0, dead: 0, discarded: 0 }],
   waiting: { count: 0, next_due_at: null },
   attempts_needed: [],
   dead_by_reason: [],
@@ -65,7 +62,8 @@ describe('a frame', () => {
     feed.totals(totals(2));
     feed.lists(bestSellers([product('a', 2), product('b', 1)], 2));
     feed.attempt('system_1', 'succeeded', () => event('succeeded'));
-    expect(snapshotOf(feed)).toMatchObject({ seq: 0, totals: null, attempts: [], products: { keys: [] } });
+    expect(snapshotOf(feed)).toMatchObject({ seq: 0, totals: null, attempts: [] });
+    expect(snapshotOf(feed)).not.toHaveProperty('products');
 
     const first = delta(feed.flush(START + 50)?.bytes);
     expect(first).toMatchObject({
@@ -80,12 +78,16 @@ describe('a frame', () => {
 
     feed.lists(bestSellers([product('b', 3), product('a', 2)], 2));
     const second = delta(feed.flush(START + 150)?.bytes);
-    expect(second.products).toMatchObject({ keys: ['b', 'a'], changed: [{ key: 'b', orders: 3 }] });
+    expect(second).toMatchObject({ products: { keys: ['b', 'a'], changed: [{ key: 'b', orders: 3 }] } });
     expect(Object.keys(second).sort()).toEqual(['at', 'copy_id', 'products', 'seq', 'type']);
-    expect(snapshotOf(feed).products.changed).toMatchObject([
-      { key: 'b', orders: 3 },
-      { key: 'a', orders: 2 },
-    ]);
+    expect(snapshotOf(feed)).toMatchObject({
+      products: {
+        changed: [
+          { key: 'b', orders: 3 },
+          { key: 'a', orders: 2 },
+        ],
+      },
+    });
   });
 
   test('is sent without any change if the last one was long ago', () => {
@@ -180,7 +182,7 @@ describe('a client that reconnects', () => {
   test('receives a snapshot if it missed too many bytes', () => {
     const feed = feedAt();
     for (let seq = 1; seq <= 100; seq += 1) {
-      feed.arrived({ message_id: String(seq), source: 'system_1', title: 'x'.repeat(50_000), product: null, at: '' });
+      feed.arrived({ message_id: String(seq), source: 'system_1', title: 'x'.repeat(50_000), at: '' });
       feed.flush(START + seq * 50);
     }
     const resume = (seq: number) => feed.answer({ type: 'hello', resume: { copy_id: 'copy', seq } });

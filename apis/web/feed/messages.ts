@@ -57,14 +57,14 @@ const Queues = named('Queues', {
 });
 
 /** A list maintained by a plugin. The list's name is used as its field name in frames. */
-const FeedList = named('FeedList', {
-  keys: Type.Array(Type.String(), { description: 'The keys of all items, in the sequence in which they are shown.' }),
-  changed: Type.Array(Type.Object({ key: Type.String() }), {
-    description: 'All fields of the items that are new in the list or have changed.',
-  }),
-  count: Type.Integer({ description: 'Number of all items, including those that are not in the list.' }),
-});
-export type FeedList = Static<typeof FeedList>;
+export interface FeedList {
+  /** The keys of all items, in the sequence in which they are shown. */
+  keys: string[];
+  /** All fields of the items that are new in the list or have changed. */
+  changed: { key: string }[];
+  /** The number of all items, including those that are not in the list. */
+  count: number;
+}
 
 export interface ListContent {
   items: readonly { key: string }[];
@@ -82,8 +82,6 @@ export const Snapshot = named('Snapshot', {
   max_attempts: Type.Integer({ description: 'Setting MAX_ATTEMPTS, for display as "attempt 2 of 5".' }),
   connections: Connections,
   totals: nullable(Totals, 'Null until the totals were read for the first time.'),
-  // Always present, because existing clients expect it. Empty unless a plugin fills it.
-  products: FeedList,
   attempts: Type.Array(AttemptEvent, {
     maxItems: SNAPSHOT_ATTEMPTS,
     description: 'The latest attempts, newest first.',
@@ -104,7 +102,6 @@ export const Delta = named('Delta', {
   at: Type.String({ description: 'ISO 8601, UTC.' }),
   connections: Type.Optional(Connections),
   totals: Type.Optional(Totals),
-  products: Type.Optional(FeedList),
   attempts: Type.Optional(
     Type.Object({
       list: Type.Array(AttemptEvent, { maxItems: DELTA_ATTEMPTS, description: 'Newest first.' }),
@@ -116,7 +113,7 @@ export const Delta = named('Delta', {
     }),
   ),
   arrivals: Type.Optional(
-    Type.Array(Type.Pick(AttemptEvent, ['message_id', 'kind', 'source', 'title', 'product', 'at']), {
+    Type.Array(Type.Pick(AttemptEvent, ['message_id', 'kind', 'source', 'title', 'at']), {
       maxItems: DELTA_ATTEMPTS,
       description: 'New messages with several steps, as soon as their first step is finished.',
     }),

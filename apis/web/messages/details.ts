@@ -5,7 +5,7 @@ import { readTrail } from '../../../db/destination/messages/failures.ts';
 import { type Found, readFound } from '../../../db/destination/messages/found.ts';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
 import { isSentLetter } from '../../../db/destination/scheduler/later.ts';
-import type { AttemptRecord } from '../../../messages/attempt-record.ts';
+import { type AttemptRecord, titleOfRecord } from '../../../messages/attempt-record.ts';
 import { parsedOf } from '../../../messages/body.ts';
 import { diedReading, ownAttemptsOf, titleOf } from '../../../messages/content.ts';
 import { openSendOf } from '../../../messages/letter-facts.ts';
@@ -14,7 +14,6 @@ import { inTime } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { titleOfRecord } from '../released/fields.ts';
 import type { Services } from '../services.ts';
 import { sourceOf } from '../feed/attempts.ts';
 import { onDestination } from '../requests.ts';
@@ -67,7 +66,7 @@ export const MessageDetails = named('MessageDetails', {
 });
 export type MessageDetails = Static<typeof MessageDetails> & Static<typeof JobDetails> & { wait?: OpenWait };
 
-export const detailsSchema = <Details extends TSchema>(details: Details) => ({
+const detailsSchema = <Details extends TSchema>(details: Details) => ({
   tags: ['messages'],
   summary: 'Show the state of a message and all its attempts',
   description:
@@ -91,14 +90,6 @@ export interface AddedDetails {
   read(known: KnownMessage, pool: Services['pool']): Promise<object>;
 }
 
-/** Loads the requested message. If it does not exist, rejects with an `ApiError` whose code is `unknownCode`. */
-export type ReadDetails = (
-  request: FastifyRequest<{ Params: { message_id: string } }>,
-  reply: FastifyReply,
-  unknownCode: string,
-  withJob?: boolean,
-) => Promise<{ known: KnownMessage; details: MessageDetails }>;
-
 export function registerMessageDetails(
   app: HttpServer,
   services: Pick<
@@ -106,13 +97,13 @@ export function registerMessageDetails(
     'kinds' | 'pool' | 'attemptLog' | 'attemptLogTtl' | 'maxAttempts' | 'logger' | 'guard' | 'lanes'
   >,
   additions: readonly AddedDetails[],
-): ReadDetails {
+): void {
   const { kinds, pool, attemptLog, attemptLogTtl: ttl, maxAttempts, logger, guard } = services;
 
-  const read: ReadDetails = async (request, reply, unknownCode, withJob) => {
+  const read = async (request: FastifyRequest<{ Params: { message_id: string } }>, reply: FastifyReply) => {
     const messageId = request.params.message_id.toLowerCase();
     // The view comes first, so that a job that has ended never lacks its result.
-    const [found] = withJob ? await onDestination(() => readFound(pool, [messageId])) : [];
+    const [found] = await onDestination(() => readFound(pool, [messageId]));
     const [[messages, trail], records] = await Promise.all([
       onDestination(async () => [await readMessages(pool, [messageId]), await readTrail(pool, messageId)] as const),
       readHistory(attemptLog, messageId, logger),
@@ -134,7 +125,7 @@ export function registerMessageDetails(
     }
     if (records !== undefined) {
       const why = `There is no message ${messageId}, or its first attempt has not ended yet. Check the ID, or try again later.${retentionHint(kinds)}`;
-      throw new ApiError(404, unknownCode, why);
+      throw new ApiError(404, 'MESSAGE_UNKNOWN', why);
     }
     const why = 'The destination has no such message, and the attempt log does not respond. Try again later.';
     throw new ApiError(503, 'ATTEMPT_LOG_UNAVAILABLE', why);
@@ -162,7 +153,7 @@ export function registerMessageDetails(
   app.get('/v0/messages/:message_id', { schema }, async (request, reply) => {
     const { received, content } = request.query;
     if (received || content) await guard.requireRole('viewer').call(app, request, reply);
-    const { known, details } = await read(request, reply, 'MESSAGE_UNKNOWN', true);
+    const { known, details } = await read(request, reply);
     const { message, found } = known;
     return onDestination(async () => ({
       ...details,
@@ -174,7 +165,6 @@ export function registerMessageDetails(
       ...(content && (await readJobContents(pool, kinds, message))),
     }));
   });
-  return read;
 }
 
 /** Reads a message's attempts in order. Resolves with undefined if the attempt log fails or times out. Never rejects. */

@@ -78,6 +78,6 @@ test('all storefronts end up with the same products, although only one of them c
     await storeOrders(database.url, 'Tea');
     // The first run may find the totals locked by another process.
     await runTasks('feed totals', 'feed totals');
-    for (const copy of copies) expect(copy.snapshot().products.changed[0]).toMatchObject({ orders });
+    for (const copy of copies) expect(copy.snapshot()).toMatchObject({ products: { changed: [{ orders }] } });
   }
 });

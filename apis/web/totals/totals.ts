@@ -1,3 +1,4 @@
+import type { TProperties } from 'typebox';
 import type { Share } from '../../../db/budget.ts';
 import { prepareDestination } from '../../../db/destination/prepare.ts';
 import { foldTotals, pluginTotalsOf, readNextDue, readTotals, type Total } from '../../../db/destination/totals.ts';
@@ -12,93 +13,33 @@ import type { Feed } from '../feed/feed.ts';
 import type { WebMetrics } from '../metrics.ts';
 import { webPartsOf } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
-import { type SourceTotals, Totals } from '../schemas.ts';
+import { named, SourceTotals, Totals } from '../schemas.ts';
+import { type AddedTotals, feedTotals, shownTotals } from './shown.ts';
 
 /** `GET /v0/totals`: the number of messages in each state. */
-export function registerTotals(app: HttpServer, { pool, kinds }: { pool: Pool; kinds: Kinds }): void {
+export function registerTotals(
+  app: HttpServer,
+  { pool, kinds }: { pool: Pool; kinds: Kinds },
+  additions: readonly AddedTotals[],
+): void {
+  const fields = additions.reduce<TProperties>((all, { fields }) => ({ ...all, ...fields }), SourceTotals.properties);
+  const sources = { ...Totals.properties.sources, items: named('SourceTotals', fields) };
   const schema = {
     tags: ['messages'],
     summary: 'Count messages by source and state',
     description: 'With `kind`, `next_due_at` is null.',
     querystring: KindQuery,
-    response: { 200: Totals },
+    response: { 200: named('Totals', { ...Totals.properties, sources }) },
   };
-  app.get('/v0/totals', { schema }, ({ query }) =>
-    onDestination(() => readShownTotals(pool, kinds, namesAsked(query.kind, kinds))),
-  );
+  app.get('/v0/totals', { schema }, async ({ query }) => {
+    const [totals, nextDue] = await onDestination(() => readCounts(pool, kinds, namesAsked(query.kind, kinds)));
+    return shownTotals(totals, nextDue, new Date(), additions);
+  });
 }
 
-async function readShownTotals(pool: Pool, kinds: Kinds, only?: readonly string[]): Promise<Totals> {
+function readCounts(pool: Pool, kinds: Kinds, only?: readonly string[]): Promise<[Total[], Date | undefined]> {
   const withSteps = [...kinds.values()].flatMap((kind) => (kind.steps ? namesOf(kind) : []));
-  const [totals, nextDue] = await Promise.all([
-    readTotals(pool, withSteps, only),
-    only ? undefined : readNextDue(pool),
-  ]);
-  return shownTotals(totals, nextDue, new Date());
-}
-
-export function shownTotals(totals: readonly Total[], nextDue: Date | undefined, now: Date): Totals {
-  const sources = new Map<string, SourceTotals>();
-  const needed = new Map<number, number>();
-  const reasons = new Map<string, number>();
-  for (const { source, state, attempt, reason, messages, amount } of totals) {
-    if (state === 'deleted') continue;
-    const known = sources.get(source) ?? nothingOf(source);
-    known[state] += messages;
-    known.revenue = addMoney(known.revenue, amount);
-    sources.set(source, known);
-    if (attempt !== null) needed.set(attempt, (needed.get(attempt) ?? 0) + messages);
-    if (state === 'dead' && reason !== null) reasons.set(reason, (reasons.get(reason) ?? 0) + messages);
-  }
-  return {
-    as_of: now.toISOString(),
-    sources: [...sources.values()].sort((a, b) => (a.source < b.source ? -1 : 1)),
-    waiting: {
-      count: [...sources.values()].reduce((sum, { waiting }) => sum + waiting, 0),
-      next_due_at: nextDue?.toISOString() ?? null,
-    },
-    attempts_needed: [...needed]
-      .sort(([a], [b]) => a - b)
-      .map(([attempt, messages]) => ({ attempt, messages, orders: messages })),
-    dead_by_reason: [...reasons].sort(([a], [b]) => (a < b ? -1 : 1)).map(([reason, count]) => ({ reason, count })),
-  };
-}
-
-export const nothingOf = (source: string): SourceTotals => ({
-  source,
-  stored: 0,
-  revenue: '0.00',
-  waiting: 0,
-  dead: 0,
-  discarded: 0,
-});
-
-const FEED_SOURCES = 20;
-const OTHERS = 'others';
-const STATES = ['stored', 'waiting', 'dead', 'discarded'] as const;
-
-/** Keeps the largest sources for the feed and sums the rest as `others`, because messages can name any number of sources. */
-export function feedTotals(totals: Totals): Totals {
-  const messages = (one: SourceTotals) => STATES.reduce((sum, state) => sum + one[state], 0);
-  const largest = [...totals.sources].sort((a, b) => messages(b) - messages(a)).slice(0, FEED_SOURCES);
-  const isNamed = (one: SourceTotals) => one.source !== OTHERS && largest.includes(one);
-  const others = totals.sources.filter((one) => !isNamed(one));
-  const sum = nothingOf(OTHERS);
-  for (const other of others) {
-    for (const state of STATES) sum[state] += other[state];
-    sum.revenue = addMoney(sum.revenue, other.revenue);
-  }
-  return { ...totals, sources: [...totals.sources.filter(isNamed), ...(others.length > 0 ? [sum] : [])] };
-}
-
-/** Adds two amounts that have up to two decimal places. Uses BigInt, because floating point would lose cents on large sums. */
-export function addMoney(a: string, b: string): string {
-  const cents = (amount: string) => {
-    const [whole = '0', decimals = ''] = amount.split('.');
-    return BigInt(whole + decimals.padEnd(2, '0'));
-  };
-  const sum = (cents(a) + cents(b)).toString().padStart(3, '0');
-  return `${sum.slice(0, -2)}.${sum.slice(-2)}`;
+  return Promise.all([readTotals(pool, withSteps, only), only ? undefined : readNextDue(pool)]);
 }
 
 /** Polling interval for the totals, in milliseconds. */
@@ -138,7 +79,9 @@ export async function feedTotalsTask(options: {
 }): Promise<Task> {
   const { url, migrates, pool, kinds, feed, metrics, logger } = options;
   const ofPlugins = await pluginTotalsOf(kinds);
-  const lists = (await webPartsOf(kinds)).flatMap((part) => part.feed?.(pool) ?? []);
+  const parts = await webPartsOf(kinds);
+  const additions = parts.flatMap(({ totals }) => totals ?? []);
+  const lists = parts.flatMap((part) => part.feed?.(pool) ?? []);
   let published = '';
   let wasNew = true;
   let durations: number[] = [];
@@ -157,7 +100,8 @@ export async function feedTotalsTask(options: {
 
   const refresh = async (): Promise<void> => {
     const hasPluginChanged = await watched(foldTotals(pool, ofPlugins));
-    const totals = feedTotals(await watched(readShownTotals(pool, kinds)));
+    const [counts, nextDue] = await watched(readCounts(pool, kinds));
+    const totals = feedTotals(counts, nextDue, new Date(), additions);
     const content = JSON.stringify({ ...totals, as_of: '' });
     const isNew = hasPluginChanged || content !== published;
     if (content !== published) feed.totals(totals);

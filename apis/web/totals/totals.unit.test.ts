@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Total } from '../../../db/destination/totals.ts';
-import { addMoney, feedTotals, pauseAfter, shownTotals } from './totals.ts';
+import { addMoney, revenueOfSources } from '../../../plugins/orders/web/fields.ts';
+import { feedTotals, shownTotals } from './shown.ts';
+import { pauseAfter } from './totals.ts';
 
 const NOW = new Date('2026-01-01T00:00:00.000Z');
 const total = (source: string, state: Total['state'], messages: number, more: Partial<Total> = {}): Total => ({
@@ -25,6 +27,7 @@ test('totals are summed by source, by attempt and by reason', () => {
     ],
     NOW,
     NOW,
+    [revenueOfSources],
   );
   expect(totals).toEqual({
     as_of: NOW.toISOString(),
@@ -34,21 +37,21 @@ test('totals are summed by source, by attempt and by reason', () => {
     ],
     waiting: { count: 7, next_due_at: NOW.toISOString() },
     attempts_needed: [
-      { attempt: 1, messages: 3, orders: 3 },
-      { attempt: 4, messages: 2, orders: 2 },
+      { attempt: 1, messages: 3 },
+      { attempt: 4, messages: 2 },
     ],
     dead_by_reason: [{ reason: 'invalid_message', count: 3 }],
   });
 });
 
 test('the feed has the largest sources and a sum of the others', () => {
-  const few = shownTotals([...stored('system_1', 5), ...stored('system_2', 3)], undefined, NOW);
-  expect(feedTotals(few)).toEqual(few);
+  const few = [...stored('system_1', 5), ...stored('system_2', 3)];
+  expect(feedTotals(few, undefined, NOW, [])).toEqual(shownTotals(few, undefined, NOW));
 
   const names = Array.from({ length: 1_000 }, (_, n) => stored(`source ${n}`, n + 1));
-  const totals = shownTotals([...names.flat(), ...stored('others', 5), total('waits', 'waiting', 7)], undefined, NOW);
-  expect(totals.sources).toHaveLength(1_002);
-  const { sources } = feedTotals(totals);
+  const totals = [...names.flat(), ...stored('others', 5), total('waits', 'waiting', 7)];
+  expect(shownTotals(totals, undefined, NOW).sources).toHaveLength(1_002);
+  const { sources } = feedTotals(totals, undefined, NOW, [revenueOfSources]);
   expect(sources).toHaveLength(21);
   // The sum of 1 to 980, a source that is really named "others", and the waiting messages.
   expect(sources.at(-1)).toEqual({

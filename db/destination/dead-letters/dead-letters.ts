@@ -25,7 +25,7 @@ export interface DeadLetterFilter {
   fate?: Fate;
   reason?: DeadLetterReason;
   cause_key?: string;
-  /** Word prefixes to match in the title. Named `product` because filters are persisted, and older workers only recognize that name. */
+  /** Word prefixes to match in the title. Operations store their filters with this name, and the API calls it `title`. */
   product?: string;
   /** `died_from` (inclusive) and `died_before` (exclusive) are ISO 8601 timestamps. */
   died_from?: string;

@@ -1,11 +1,11 @@
 import Type from 'typebox';
 import { ask } from '../../../apis/web/balance/source-apis.ts';
 import type { WebPart } from '../../../apis/web/plugin.ts';
-import { OrderDetails, orderOf } from '../../../apis/web/released/routes.ts';
 import { readCursor } from '../../../apis/web/requests.ts';
 import { readOrder } from '../db/orders.ts';
 import { ORDER_TYPE } from '../message.ts';
 import { STOREFRONT } from '../pages/storefront.ts';
+import { attemptFields, OrderDetails, orderOf, revenueOfSources, UnaccountedOrder } from './fields.ts';
 import { registerOrders } from './orders.ts';
 import { followBestSellers, registerProducts } from './products.ts';
 
@@ -35,7 +35,8 @@ export const ordersPart: WebPart = {
   },
   pages: () => STOREFRONT,
   feed: followBestSellers,
-  messagePath: '/v0/orders',
+  totals: revenueOfSources,
+  attemptFields,
   details: {
     fields: { order: OrderDetails.properties.order },
     async read(known, pool) {
@@ -47,6 +48,7 @@ export const ordersPart: WebPart = {
   },
   sourceListing: {
     kind: ORDER_TYPE,
+    fields: UnaccountedOrder.properties,
     async read(api, query) {
       // Validate the cursor first, because the source only accepts an order ID.
       readCursor(query.get('after') ?? undefined, ['number'], (id) => id);

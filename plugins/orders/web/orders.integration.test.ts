@@ -7,7 +7,7 @@ import { ErrorAnswer } from '../../../apis/http/errors.ts';
 import { openFeed } from '../../../apis/web/feed/client.fixture.ts';
 import { insertLetters } from '../../../apis/web/dead-letters/letters.fixture.ts';
 import { get, startAlone, storeOrders } from '../../../apis/web/storefront.fixture.ts';
-import { OrderDetails } from '../../../apis/web/released/routes.ts';
+import { OrderDetails } from './fields.ts';
 import { OrderPage } from './orders.ts';
 import { ProductPage } from './products.ts';
 
@@ -52,12 +52,12 @@ test('orders and products are found by page, word, number and ID, and names are 
   page.close();
 
   // The log is unavailable, but the data in the destination is still returned.
-  const details = await get(storefront, `/v0/orders/${(ids[0] ?? '').toUpperCase()}`, OrderDetails);
+  const details = await get(storefront, `/v0/messages/${(ids[0] ?? '').toUpperCase()}`, OrderDetails);
   expect(details).toMatchObject({
     status: 200,
     body: { state: 'stored', history: 'unavailable', timeline: [{ record: 'unavailable', outcome: 'succeeded' }] },
   });
-  expect((await get(storefront, `/v0/orders/${randomUUID()}`, ErrorAnswer)).status).toBe(503);
+  expect((await get(storefront, `/v0/messages/${randomUUID()}`, ErrorAnswer)).status).toBe(503);
 
   for (const path of [
     '/v0/orders?limit=0',
@@ -95,7 +95,7 @@ test('with DESK_READING=login, failed orders are only shown after a login', asyn
   await insertLetters((text, values) => queryOnce(endput, text, values), [letter]);
   const [stored = ''] = await storeOrders(endput, 'Tea');
   const read = async (id: string, token = '') => {
-    const answer = await fetch(`${storefront.url}/v0/orders/${id}`, { headers: { 'x-desk-token': token } });
+    const answer = await fetch(`${storefront.url}/v0/messages/${id}`, { headers: { 'x-desk-token': token } });
     return `${answer.status} ${await answer.text()}`;
   };
   expect(await read(letter)).toMatch(/^401 (?!.*a thing|.*the shop is closed)/);

@@ -11,7 +11,7 @@ describeDesk((desk) => {
     const [longest = ''] = [...HOSTILE].sort((a, b) => b.length - a.length);
     desk.state.letters = HOSTILE.map((name, index) =>
       fakeLetter({
-        product: name,
+        title: name,
         source: name.slice(0, 60),
         error_message: name,
         error_kind: name.slice(0, 40),

@@ -58,7 +58,7 @@ describeDesk((desk) => {
     };
     desk.state.letters = Array.from({ length: 60 }, (_, index) =>
       fakeLetter({
-        product: 'Caneca branca',
+        title: 'Caneca branca',
         error_message: 'falha simulada: nunca dá certo',
         minutesAgo: index,
         ...(index === 0 && { message_id: ID, price: '-1.00', ...invalid }),

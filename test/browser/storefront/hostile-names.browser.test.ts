@@ -19,7 +19,13 @@ describeStorefront((shop) => {
     for (const product of HOSTILE) {
       const source = product.slice(0, 60);
       shop.feed.attempt(source, 'dead', () =>
-        fakeAttempt({ product, source, price: product.slice(0, 40), outcome: 'dead', reason: product.slice(0, 200) }),
+        fakeAttempt({
+          title: product,
+          source,
+          price: product.slice(0, 40),
+          outcome: 'dead',
+          reason: product.slice(0, 200),
+        }),
       );
     }
     const [longest = ''] = [...HOSTILE].sort((a, b) => b.length - a.length);

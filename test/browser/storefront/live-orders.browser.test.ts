@@ -25,7 +25,7 @@ describeStorefront((shop) => {
     const { page } = await shop.open(WITH_MOTION);
     const stored = (times: number) => {
       for (let n = 0; n < times; n += 1)
-        shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ product: 'Kettle', message_id: `${ID}${n}` }));
+        shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ title: 'Kettle', message_id: `${ID}${n}` }));
     };
     shop.feed.attempt('app', 'succeeded', () => fakeAttempt({ kind: 'mail', title: 'Welcome' }));
     await page.locator('#message-stream .row', { hasText: 'Welcome' }).waitFor();
@@ -48,7 +48,7 @@ describeStorefront((shop) => {
     const { page } = await shop.open();
     await page.locator('#message-stream .row').nth(2).waitFor();
     await page.getByRole('button', { name: 'Pause the list' }).click();
-    for (let n = 0; n < 7; n += 1) shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ product: 'Kettle' }));
+    for (let n = 0; n < 7; n += 1) shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ title: 'Kettle' }));
     await page.getByText('paused, 7 new attempts').waitFor();
     expect(await page.locator('#message-stream .row', { hasText: 'Kettle' }).count()).toBe(0);
     await page.getByRole('button', { name: 'Pause the list' }).click();
@@ -64,9 +64,9 @@ describeStorefront((shop) => {
     const steps = { step: 'store', step_number: 5, steps: 5, step_attempt: 1, attempt: 5 };
     const soldOut = { ...steps, step: 'reserveStock', step_number: 2, attempt: 2, result: 'out_of_stock' };
     const failed = { ...steps, step: 'takePayment', step_number: 3, step_attempt: 2, attempt: 4 };
-    shop.feed.attempt('storefront', 'succeeded', () => fakeAttempt({ ...steps, product: 'Kettle' }));
-    shop.feed.attempt('storefront', 'succeeded', () => fakeAttempt({ ...soldOut, product: 'Teapot' }));
-    shop.feed.attempt('storefront', 'retrying', () => fakeAttempt({ ...failed, product: 'Mug', outcome: 'retrying' }));
+    shop.feed.attempt('storefront', 'succeeded', () => fakeAttempt({ ...steps, title: 'Kettle' }));
+    shop.feed.attempt('storefront', 'succeeded', () => fakeAttempt({ ...soldOut, title: 'Teapot' }));
+    shop.feed.attempt('storefront', 'retrying', () => fakeAttempt({ ...failed, title: 'Mug', outcome: 'retrying' }));
     const { page } = await shop.open();
     const row = (product: string) => page.locator('#message-stream .row', { hasText: product });
     await row('Kettle').getByText('5 steps').waitFor();
@@ -79,8 +79,7 @@ describeStorefront((shop) => {
     shop.fill();
     const { page } = await shop.open(WITH_MOTION);
     await page.locator('#message-stream .row').nth(2).waitFor();
-    for (let n = 0; n < 17; n += 1)
-      shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ product: 'Kettle' }));
+    for (let n = 0; n < 17; n += 1) shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ title: 'Kettle' }));
     await eventually(async () =>
       expect(await page.locator('#message-stream .row', { hasText: 'Kettle' }).count()).toBe(17),
     );
@@ -95,7 +94,7 @@ describeStorefront((shop) => {
     let cycle = 0;
     const kettle = () => {
       cycle += 1;
-      shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ product: 'Kettle', message_id: ID, cycle }));
+      shop.feed.attempt('system_1', 'succeeded', () => fakeAttempt({ title: 'Kettle', message_id: ID, cycle }));
     };
     for (const close of ['Escape', 'click']) {
       await page.locator('#message-stream .row').first().click();

@@ -6,7 +6,8 @@ import { pluginTexts } from '../../../../../apis/pages/browser/view/page.js';
 import { orderTexts } from '../text/order-texts.js';
 import { fieldOfRefusal, fieldsOf, isOrder, setField } from './order-fields.js';
 
-/** @import { OrderDetails } from '../../../../../apis/web/released/routes.ts' */
+/** @import { OrderDetails, UnaccountedOrder } from '../../../web/fields.ts' */
+/** @import { UnaccountedRow } from '../../../../../apis/pages/browser/desk/extension.js' */
 /** @import { Desk } from '../../../../../apis/pages/browser/desk/components.js' */
 
 const textOf = (/** @type {Desk} */ page) => (/** @type {keyof typeof orderTexts} */ key) => page.text.known(key, key);
@@ -40,7 +41,7 @@ extension.unaccounted = (page) => {
   return {
     columns: ['Id', text('order.product'), text('order.price'), text('unaccounted.created')],
     // Rows from attached tables have no order fields, so show their key and table instead.
-    cells: (row) => [
+    cells: (/** @type {UnaccountedRow & UnaccountedOrder} */ row) => [
       row.id ?? foreignText(Object.values(row.key ?? {}).join(', ')),
       foreignText(row.product ?? row.table ?? '', 'clamp'),
       row.price === undefined ? '' : foreignText(page.formats.money(row.price)),

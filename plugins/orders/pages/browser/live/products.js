@@ -7,6 +7,8 @@ import { mark } from '../view/mark.js';
 import { createSearch } from './search-box.js';
 
 /** @import { ServerFrame, Totals } from '../../../../../apis/pages/browser/live/state.js' */
+/** @import { FeedList } from '../../../../../apis/web/feed/messages.ts' */
+/** @import { Revenue } from '../../../web/fields.ts' */
 /** @import { Product, ProductPage } from '../../../web/products.ts' */
 /** @import { Storefront } from './search-box.js' */
 
@@ -24,9 +26,9 @@ export function createBestSellers() {
   const list = {
     best: /** @type {Product[]} */ ([]),
     count: 0,
-    /** @param {ServerFrame} frame */
+    /** @param {ServerFrame & { products?: FeedList }} frame */
     apply: (frame) => {
-      if (frame.type === 'resumed' || !frame.products) return;
+      if (!frame.products) return;
       const { keys, changed, count } = frame.products;
       const byKey = new Map(
         [...list.best, .../** @type {Product[]} */ (changed)].map((product) => [product.key, product]),
@@ -41,7 +43,7 @@ export function createBestSellers() {
 /** Sums revenue across sources, using integer cents to avoid rounding. @param {Totals} totals */
 export function revenueOf({ sources }) {
   let hundredths = 0n;
-  for (const { revenue } of sources) {
+  for (const { revenue } of /** @type {(Totals['sources'][number] & Revenue)[]} */ (sources)) {
     const [whole = '0', fraction = ''] = revenue.split('.');
     hundredths += BigInt(whole + fraction.padEnd(2, '0').slice(0, 2));
   }
