@@ -64,6 +64,18 @@ const isKnown = (name: string) =>
   OTHERS.includes(name) ||
   /^(TEST|BENCH|NEXT|NODE|OTEL|SSL)_/.test(name);
 
+// The changelog also names files that are gone.
+test.each(
+  documents.filter(({ path }) => path !== 'CHANGELOG.md').map((document) => [document.path, document] as const),
+)('%s names files in code that exist', (_, document) => {
+  const paths = spansOf(document.text).filter((span) =>
+    /^(apis|cli|config|orders|webhooks|demo|released|testing|doctor|consumer|kafka-relay|db|messages|rabbitmq|runtime|local|bench|monitoring|docs|test|examples)\/[\w./-]+$/.test(
+      span,
+    ),
+  );
+  expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+});
+
 describe.each(documents.map((document) => [document.path, document] as const))('%s', (_, document) => {
   const code = codeOf(document);
 
@@ -87,15 +99,6 @@ describe.each(documents.map((document) => [document.path, document] as const))('
   test('runs existing files', () => {
     const ran = [...code.join('\n').matchAll(/\bnode (?:--env-file=\S+ )*--import tsx (examples\/\S+)/g)];
     expect(ran.map(([, file = '']) => file).filter((file) => !existsSync(join(ROOT, file)))).toEqual([]);
-  });
-
-  test('names files in code that exist', () => {
-    const paths = spansOf(document.text).filter((span) =>
-      /^(apis|cli|config|orders|webhooks|demo|released|testing|doctor|consumer|kafka-relay|db|messages|rabbitmq|runtime|local|bench|monitoring|docs|test|examples)\/[\w./-]+$/.test(
-        span,
-      ),
-    );
-    expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
   });
 
   test('names variables that exist', () => {
