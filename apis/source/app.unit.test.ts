@@ -23,7 +23,7 @@ test('the API document of a source of attached tables has no words of the demons
   expect(body.replaceAll('"order"', '').match(/.{0,40}(order|product|endput|storefront|redis).{0,40}/gi)).toBeNull();
 });
 
-test('a source of attached tables answers with the fields that released clients expect', async () => {
+test('a source of attached tables shows its run in progress, and refuses a second one', async () => {
   const app = await appWith({
     inlet: { counts: () => Promise.resolve({ rows: 3, unpublished: 1 }) },
     publishing: {
@@ -36,17 +36,13 @@ test('a source of attached tables answers with the fields that released clients 
   expect((await app.inject({ url: '/v0/process' })).json()).toEqual({
     system: 'plant',
     state: 'running',
-    cursor: null,
     run: null,
     published: 0,
     rate: 0,
     rows: 3,
     unpublished: 1,
-    held_back: { rows: 0, by: [] },
     tables: [],
     stopped: [],
-    imports: [],
-    finished_imports: [],
   });
   expect((await app.inject({ method: 'POST', url: '/v0/process/run' })).json()).toMatchObject({
     statusCode: 409,

@@ -38,7 +38,7 @@ const ORDER_SOURCE: PluginSource = {
 /** The order source is a separate plugin, because a project may store orders without tracking product sales. */
 export const orderSourcePlugin: Plugin = {
   name: 'source of orders',
-  // Exempt these messages from retention. Orders from before release 1.2.0 have no version, so we cannot tell whether their source rows still exist.
+  // Exempt these messages from retention. For an order whose `version` is null, we cannot tell whether its source row still exists.
   keepsMessages: true,
   settings: { ...orderSourceSettings, ...orderLauncherSettings },
   launcher: sourceLauncher,

@@ -36,7 +36,7 @@ export function judgeRow(
   const exists = source !== null && source.stamp !== null;
   const contents = [source?.content ?? null, ...(source?.earlier ?? [])];
   const isCurrent = message !== null && message.version !== null && contents.includes(message.content);
-  // Releases before 1.2.0 did not record which version they had processed.
+  // A message without a version may have any state of the row.
   const mayBeCurrent = isCurrent || (exists && message?.version === null);
   const type = typeOf(source, destination, { evidence, exists, mayBeCurrent });
   if (type === undefined) return 'equal';

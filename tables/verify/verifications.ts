@@ -6,7 +6,7 @@ import { type Database, type Pool, rowsOf } from '../../db/pool.ts';
 import { TOTALS_NOW } from '../../db/destination/totals.ts';
 import { IN_WAITS } from '../../db/destination/waits/counts.ts';
 
-/** The message for a source row. `version` is null if the message was stored before release 1.2.0. */
+/** The message for a source row. `version` is null if the message arrived without one. */
 export interface RowMessage {
   state: MessageState;
   version: number | null;

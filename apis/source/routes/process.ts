@@ -8,25 +8,15 @@ import type { SourceServices } from '../source.ts';
 import { Addition, TableState } from '../../../tables/read/table-state.ts';
 import { PROBLEMS } from '../../../tables/read/problems.ts';
 
-/** Kept for clients written against releases before 1.2.0, which held rows back until all older transactions had ended. */
-const HeldBack = Type.Object(
-  { rows: Type.Integer(), by: Type.Array(Type.Object({})) },
-  { description: 'Always empty.' },
-);
-
 const Stopped = Type.Object({
   table: Type.String({ description: 'The name of a table, or ingestion.outbox.' }),
   problem: Type.Enum(PROBLEMS),
   reason: Type.String({ description: 'The problem and its remedy.' }),
 });
 
-const Empty = Type.Array(Type.Object({}), { description: 'Always empty.' });
-
-/** Some fields are only filled in by plugin sources, but existing clients expect them from every source. */
 const STATE = {
   system: Type.String(),
   state: Type.Enum(['idle', 'running'], { description: 'Whether this process is publishing now.' }),
-  cursor: Type.Null({ description: 'Attached tables need no cursor.' }),
   run: nullable(Run, 'The last run of this process.'),
   published: Type.Integer({ description: 'Messages that the broker has confirmed in that run.' }),
   rate: Type.Number({ description: 'Messages per second in that run.' }),
@@ -34,7 +24,6 @@ const STATE = {
   unpublished: Type.Integer({
     description: 'Rows that were never published, minus deleted ones whose deletion was not published yet.',
   }),
-  held_back: HeldBack,
   tables: Type.Array(TableState),
   stopped: Type.Array(Stopped, {
     description:
@@ -48,7 +37,7 @@ const STATE = {
     }),
   ),
   outdated: Type.Optional(
-    Type.String({ description: 'Says what to run if the source cannot update the triggers of an earlier release.' }),
+    Type.String({ description: 'Says what to run if the source cannot update our functions in its database.' }),
   ),
   added: Type.Optional(
     Type.Array(Addition, {
@@ -60,8 +49,6 @@ const STATE = {
   report: Type.Optional(
     Type.Object(ProcessReport.properties, { description: 'Why this process cannot publish. Missing if it can.' }),
   ),
-  imports: Empty,
-  finished_imports: Empty,
 };
 
 /** `/v0/process`: routes to publish rows, monitor progress and release a stuck run. */
@@ -109,13 +96,11 @@ export function registerProcess(
     return {
       system,
       state,
-      cursor: null,
       run: run ?? null,
       published: run?.published ?? 0,
       rate: run?.rate ?? 0,
       rows,
       unpublished,
-      held_back: { rows: 0, by: [] },
       tables: tables.map((table) => {
         const lag = lags?.get(table.table) ?? 0;
         return lag > 0 && (table.changed > 0 || table.unpublished !== 0) ? { ...table, lag_seconds: lag } : table;
@@ -126,8 +111,6 @@ export function registerProcess(
       ...(added.length > 0 && { added }),
       ...(reported && { report: reported }),
       ...(prefix && { rabbitmq_prefix: prefix }),
-      imports: [],
-      finished_imports: [],
       ...own,
     };
   });

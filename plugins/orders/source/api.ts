@@ -47,7 +47,6 @@ export const ordersApi = ({ imports, redis, metrics }: Parts): OwnApi => ({
       return {
         state: stateOf(document, leased),
         cursor: document ?? null,
-        // Exclude finished imports, because 0.1.0 clients wait for this list to be empty.
         imports: listed.filter(({ state }) => state !== 'finished'),
         finished_imports: listed.filter(({ state }) => state === 'finished'),
       };

@@ -37,7 +37,6 @@ export const leaseWithCursor = (redis: RunLease, pool: Pool, duration: number): 
         table_resource: identity.table_resource,
         start_date: startedAt,
         last_id: Number.isSafeInteger(id) ? id : (before?.last_id ?? 0),
-        last_xid: '0',
         ...(version !== undefined && { last_version: version }),
         status_process: status,
       });

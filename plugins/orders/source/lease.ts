@@ -16,10 +16,6 @@ export const CursorDocument = Type.Object({
   table_resource: Type.String(),
   start_date: Type.String({ description: 'When the last run started, ISO 8601.' }),
   last_id: Type.Integer({ description: 'ID of the last published row.' }),
-  last_xid: Type.String({
-    pattern: '^[0-9]{1,20}$',
-    description: 'Always "0". Releases before 1.2.0 stored a transaction ID here.',
-  }),
   last_version: Type.Optional(
     Type.Integer({
       description: 'The latest version of the rows that were published. The database assigns higher ones later.',

@@ -7,7 +7,6 @@ const document: CursorDocument = {
   table_resource: 'orders',
   start_date: '2024-01-16T17:52:00.000Z',
   last_id: 7,
-  last_xid: '9007199254740993',
   status_process: 'finished',
 };
 
@@ -15,7 +14,7 @@ describe('the cursor document', () => {
   it('is read as it was written', () => {
     expect(parseCursorDocument(JSON.stringify(document))).toEqual(document);
   });
-  it.each([null, '', 'x', '[]', '{"last_id":1}', JSON.stringify({ ...document, last_xid: 5 })])(
+  it.each([null, '', 'x', '[]', '{"last_id":1}', JSON.stringify({ ...document, last_id: '7' })])(
     'is ignored when it is %s',
     (text) => expect(parseCursorDocument(text)).toBeUndefined(),
   );

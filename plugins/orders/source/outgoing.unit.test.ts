@@ -60,7 +60,7 @@ describe('the message of a row', () => {
       },
     });
   });
-  it('is the same as in release 1.2.0, byte for byte', () => {
+  it('has a fixed body, byte for byte', () => {
     expect(publish(row)[0]?.body.toString()).toBe(
       '{"schema_version":1,"message_id":"018d1366-833f-86bb-96ca-5c0f601538ab","processing":{"processing_times":5},"origin":{"system":"system_1","database_resource":"db_postgres_1","schema_resource":"public","table_resource":"orders"},"order":{"id":1,"product":"Product 14437","price":"274.00","created_at":"2024-01-16T17:51:41.887123Z","security_check":true}}',
     );

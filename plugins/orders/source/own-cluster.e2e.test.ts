@@ -59,7 +59,7 @@ describe('a source with its own database cluster', () => {
     const late = await openTransaction(source.databaseUrl, `insert into orders (product, price) values ('late', 1)`);
     await source.insert(10);
     expect(await source.run()).toMatchObject({ body: { published: 10 } });
-    expect(await source.state()).toMatchObject({ rows: 10, unpublished: 0, held_back: { rows: 0, by: [] } });
+    expect(await source.state()).toMatchObject({ rows: 10, unpublished: 0 });
     await late.query('commit');
     expect(await source.run()).toMatchObject({ body: { published: 1 } });
     expect((await source.published()).at(-1)?.order).toMatchObject({ id: 1, product: 'late' });

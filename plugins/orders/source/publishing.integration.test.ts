@@ -22,7 +22,6 @@ describe('a run of a source', () => {
       cursor: { table_resource: 'orders', schema_resource: 'public', last_id: 40, status_process: 'finished' },
       published: 40,
       unpublished: 0,
-      held_back: { rows: 0, by: [] },
     });
     const first = await source.published();
     expect(first.map((message) => message.order.id).sort((a, b) => a - b)).toEqual(
