@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { ROOT } from '../runtime/data-folder.ts';
 import { createApplication, useServer } from '../tables/capture/guest.fixture.ts';
 import { PASSWORD } from '../test/harness/secret.ts';
+import { readDump } from '../test/releases/restore.ts';
 
 useServer();
 
@@ -34,4 +35,28 @@ test('attach names the tables that it has finished before one that it may not at
   expect(stdout, stderr).toBe('Attached before the error: public.a\n');
   expect(stderr).toMatch(/public\.b: permission denied .* SELECT and TRIGGER/);
   expect(status).toBe(1);
+});
+
+test('a user who may not migrate learns who can, and prints a script for an administrator', async () => {
+  const { admin, app, clerk } = await createApplication('grant create on schema public to clerk');
+  await clerk.query(readDump('1.2.0').sql('billing').replace('CREATE SCHEMA ingestion;', ''));
+  await clerk.query('grant usage on schema ingestion to app; grant select on all tables in schema ingestion to app');
+  expect(runAs(app, 'detach', 'invoices').stderr).toContain('As role clerk, run: order-ingestion attach DATABASE_URL');
+  expect(runAs(app, 'attach').stderr).toContain('must be owner of table attached_tables');
+
+  const { stdout: script, stderr } = runAs(app, 'attach', '--dry-run');
+  expect(script, stderr).toContain('repeat the command');
+  await admin.query(script);
+  expect(runAs(app, 'attach', '--dry-run').stdout).toBe('-- Nothing is missing.\n');
+  await clerk.query('update invoices set id = 9 where id = 1');
+  expect((await app.query('select from ingestion.changes_public_invoices')).rowCount).toBe(5);
+});
+
+test('attach migrates a database whose tables are in a publication only if that is allowed', async () => {
+  const { admin, clerk } = await createApplication('grant create on schema public to clerk');
+  await clerk.query(readDump('1.3.0').sql('billing').replace('CREATE SCHEMA ingestion;', ''));
+  await admin.query('create publication everything for all tables');
+  expect(runAs(clerk, 'attach').stderr).toContain('Nothing was changed');
+  const { stdout, stderr } = runAs(clerk, 'attach', '--allow-publications');
+  expect(stdout, stderr).toBe('Migrated: schema ingestion\nNothing else was missing.\n');
 });

@@ -18,7 +18,7 @@ interface AttachOptions {
 /** Runs the steps. A failure does not undo the earlier ones, so this prints which tables were finished before it. */
 async function runSteps(client: pg.ClientBase, steps: readonly Step[], label: string): Promise<void> {
   const { runPlan } = await import('../tables/capture/steps.ts');
-  const { SHARED } = await import('../tables/capture/attach.ts');
+  const { SHARED } = await import('../tables/capture/shared.ts');
   for (const [n, step] of steps.entries())
     await runPlan(client, [step]).catch((error: unknown) => {
       const finished = new Set(steps.slice(0, n).map(({ subject }) => subject));
@@ -44,6 +44,7 @@ export const attach = new Command('attach')
     const { asScript } = await import('../tables/capture/steps.ts');
     const warnings = await import('../tables/capture/warnings.ts');
     const { tablesToAttach } = await import('../tables/capture/patterns.ts');
+    const { planMigration } = await import('../tables/capture/migrations/plan.ts');
     const { SOURCE_NAME } = await import('../config/define.ts');
     const { dryRun, source, allowPublications } = options;
     if (source !== undefined && !SOURCE_NAME.test(source))
@@ -51,27 +52,45 @@ export const attach = new Command('attach')
     await onDatabase(url, async (client) => {
       const { tables, skipped } = await tablesToAttach(client, given);
       warn(skipped);
+      /** Prints steps that have to run before the rest can be planned. */
+      const printFirst = async (steps: readonly Step[]) => {
+        const script = asScript([...steps, await plans.planGrants(client, tables)]);
+        print(`${script}-- Afterwards, repeat the command to see whether anything else is missing.`);
+      };
       if (await plans.lacksAccess(client)) {
         if (!dryRun)
           throw new ConfigurationError(
             'This user may not read the tables in schema ingestion. Let an administrator run what --dry-run prints',
           );
-        const grants = asScript([await plans.planGrants(client, tables)]);
-        print(`${grants}-- Afterwards, repeat the command to see whether anything else is missing.`);
+        await printFirst([]);
         return;
+      }
+      const publications = await warnings.warnOfPublications(client);
+      const refusePublications = (steps: readonly Step[]) => {
+        if (publications.length > 0 && !allowPublications && steps.some(({ addsTables }) => addsTables))
+          throw new ConfigurationError(
+            `${publications.join('\n')}\nNothing was changed. To keep the publication, repeat the command with --allow-publications`,
+          );
+      };
+      const migration = await planMigration(client);
+      refusePublications(migration);
+      if (migration.length > 0) {
+        if (dryRun) {
+          await printFirst(migration);
+          return;
+        }
+        await runSteps(client, migration, 'Migrated');
+        print('Migrated: schema ingestion');
       }
       const steps = await plans.planAttach(client, tables);
       if (source !== undefined) steps.push(await plans.planHandover(client, tables, source));
-      const publications = await warnings.warnOfPublications(client);
-      if (publications.length > 0 && !allowPublications && steps.some(({ addsTables }) => addsTables))
-        throw new ConfigurationError(
-          `${publications.join('\n')}\nNothing was changed. To keep the publication, repeat the command with --allow-publications`,
-        );
+      refusePublications(steps);
       warn(publications);
       if (tables.length > 0 && steps.some(({ addsTables }) => addsTables)) warn([warnings.PARTIAL_DUMPS]);
       if (dryRun && (steps.length > 0 || (await plans.lacksGrants(client))))
         print(asScript([...steps, await plans.planGrants(client, tables)]));
-      else if (steps.length === 0) print(dryRun ? '-- Nothing is missing.' : 'Nothing was missing.');
+      else if (steps.length === 0)
+        print(dryRun ? '-- Nothing is missing.' : `Nothing ${migration.length > 0 ? 'else ' : ''}was missing.`);
       else {
         await runSteps(client, steps, 'Attached');
         print(`Attached: ${tables.join(', ') || 'the database'}`);

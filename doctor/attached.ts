@@ -5,6 +5,7 @@ import type { Config } from '../config/define.ts';
 import { describeTables, lacksAccess, planTables } from '../tables/capture/attach.ts';
 import { asArgument, attachmentOf, readAttachments } from '../tables/capture/attachments.ts';
 import { readOutboxSource } from '../tables/capture/claims.ts';
+import { adviseMigration } from '../tables/capture/migrations/old-form.ts';
 import { isOutdated, OUTDATED } from '../tables/capture/updates.ts';
 import { warnOfPublications, warnOfSetup } from '../tables/capture/warnings.ts';
 import type { Report } from './finding.ts';
@@ -15,6 +16,11 @@ const BRIEF_LOCK = 2_000;
 
 /** Reports any tables that a source cannot publish, and checks that the source database is attached correctly. */
 export async function checkSource(report: Report, client: pg.Client, source: string, config: Config): Promise<void> {
+  const advice = await adviseMigration(client);
+  if (advice !== undefined) {
+    report.problem('attachment', advice);
+    return;
+  }
   const { kinds, sources } = config;
   const open = () => openTables(client, { tables: [], ...sources[source]?.attached, system: source, kinds });
   let opened = await open();
@@ -24,12 +30,12 @@ export async function checkSource(report: Report, client: pg.Client, source: str
   for (const warning of warnings) report.warning('tables', warning);
   if (tables.length > 0) report.ok('tables', `can publish ${tables.map(({ shape }) => shape.name).join(', ')}`);
   if (stopped.length === 0) await checkAttached(report, client, source, sources);
-  else await checkOutdated(report, client, source);
+  else await checkOutdated(report, client);
 }
 
-/** Warns about triggers from an older release, and resolves with true if any exist. Works even if some tables cannot be published. */
-async function checkOutdated(report: Report, client: pg.Client, source: string): Promise<boolean> {
-  const isOld = !(await lacksAccess(client)) && (await isOutdated(client, source));
+/** Warns about outdated functions, and resolves with true if any exist. Works even if some tables cannot be published. */
+async function checkOutdated(report: Report, client: pg.Client): Promise<boolean> {
+  const isOld = !(await lacksAccess(client)) && (await isOutdated(client));
   if (isOld) report.warning('attachment', OUTDATED);
   return isOld;
 }
@@ -45,7 +51,7 @@ async function checkAttached(
   const tables = await describeTables(client, [...new Set(targets.map(({ table }) => table))]);
   const names = tables.map(({ name }) => name);
   const warnings = [...(await warnOfSetup(client, names)), ...(await warnOfPublications(client))];
-  const isOld = await checkOutdated(report, client, source);
+  const isOld = await checkOutdated(report, client);
   if (!isOld && (await planTables(client, tables)).length > 0)
     warnings.push(
       'Some triggers, functions or permissions are missing or outdated, for example after a new partition. To update ' +

@@ -1,3 +1,4 @@
+import { migrateAtStart } from '../../tables/capture/migrations/at-start.ts';
 import { createUpdater, OUTDATED } from '../../tables/capture/updates.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { ConfiguredTables } from '../../messages/source-table.ts';
@@ -39,7 +40,7 @@ export function attachedSource(context: SourceContext, configured: ConfiguredTab
     openTables: watch.open,
     // The outbox can contain any kind of message, so every lane is needed.
     usedLanes: [...lanes.all.keys()],
-    prepare: watch.open,
+    prepare: () => migrateAtStart(context).then(watch.open),
     isContinuous: true,
     interval: 250,
     busyInterval: 20,

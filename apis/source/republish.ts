@@ -1,7 +1,6 @@
 import type { Static } from 'typebox';
-import { asArgument } from '../../tables/capture/attachments.ts';
 import { countRows } from '../../tables/capture/changes.ts';
-import { keepsReruns, requestRepublish } from '../../tables/capture/republish.ts';
+import { requestRepublish } from '../../tables/capture/republish.ts';
 import { refusalOf } from '../../db/errors.ts';
 import type { Pool } from '../../db/pool.ts';
 import { invalidRequest } from '../http/errors.ts';
@@ -22,10 +21,6 @@ export async function republish(
   const columns = table.shape.key.map(({ plainName }) => plainName);
   if (Math.max(from.length, to.length) > columns.length)
     throw invalidRequest(`The range has more values than the key of ${name}, which is (${columns.join(', ')}).`);
-  if (rerun && !(await keepsReruns(pool)))
-    throw invalidRequest(
-      `An earlier release has attached ${name}. Before a rerun, run: order-ingestion attach DATABASE_URL ${asArgument(name)}`,
-    );
   // Estimate the row count before storing the request. Otherwise, a failed count would return an error although the republish goes ahead.
   const estimate = from.length + to.length === 0 ? Math.round((await countRows(pool, table)).rows) : 0;
   const rows = await requestRepublish(pool, table, { from, to }, rerun ? type : undefined).catch((error: unknown) => {

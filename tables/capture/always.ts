@@ -24,5 +24,5 @@ begin
   execute coalesce((${statements}), '');
 end`)};
 `;
-  return [{ subject: name, sql, isOptional: true }];
+  return [{ subject: name, sql }];
 }

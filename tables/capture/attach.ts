@@ -1,8 +1,6 @@
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
-import { readSqlFile } from '../../runtime/package-files.ts';
 import { hasRow, rowsOf } from '../../db/pool.ts';
-import { KEEP_PUBLIC_FIRST } from '../../db/search-path.ts';
 import {
   type Attachment,
   attachmentOf,
@@ -19,24 +17,21 @@ import { findGap, findGaps, findOutboxGap, type Gap, sealOf } from './gaps.ts';
 import { FOLLOW_OWNER, GRANT_TO_OWNERS, grantAllSql, grantListSql, MISSING_GRANTS } from './grants.ts';
 import { CALLING_TRIGGERS, OUR_SCHEMA, TRIGGERS } from './identity.ts';
 import { planIndexes } from './indexes.ts';
-import { convertListSql, listSql } from './list.ts';
+import { listSql } from './list.ts';
 import { isPermitted } from './missed.ts';
 import { isStemTaken, OWN_RELATIONS, refuseTakenNames } from './own-objects.ts';
+import { hasComment, planShared, SHARED } from './shared.ts';
 import { avoidDeadlock, type Step } from './steps.ts';
 import { changesOf, describeTable, digestOf, stemOf, type TableShape } from './table.ts';
 import {
   adapterOf,
   dropAllSql,
-  dropMoveTriggerSql,
   functionsSql,
-  hasMoveTrigger,
   keyLiteral,
   keyNumbersOf,
   partitionsSql,
   rebuildFunctionsSql,
-  replaceTriggersSql,
   triggersSql,
-  unsuffixedTriggers,
   unwatchedPartitions,
 } from './triggers.ts';
 
@@ -51,8 +46,8 @@ export async function planAttach(client: pg.ClientBase, names: readonly string[]
 /** Like `planAttach`, but takes table descriptions instead of names. */
 export async function planTables(client: pg.ClientBase, tables: readonly TableShape[]): Promise<Step[]> {
   await refuseTakenNames(client);
-  const steps = [...(await planOwners(client)), ...(await planShared(client))];
   let all = await readAttachments(client);
+  const steps = [...(await planOwners(client)), ...(await planShared(client))];
   steps.push(...(await planIndexes(client, tables.filter(({ triggers }) => triggers.length === 0).length)));
   if (tables.length === 0) for (const attachment of all) steps.push(...(await planRefresh(client, attachment)));
   const gaps = await findGaps(
@@ -89,7 +84,7 @@ export async function planAnother(client: pg.ClientBase, table: TableShape): Pro
 
 /** Plans an empty step if `withGrants` has something to add. */
 export const planMissingGrants = async (client: pg.ClientBase): Promise<Step[]> =>
-  (await hasRow(client, MISSING_GRANTS)) ? [{ subject: SHARED, sql: '', isOptional: true }] : [];
+  (await hasRow(client, MISSING_GRANTS)) ? [{ subject: SHARED, sql: '' }] : [];
 
 /** Plans the repair of the shared functions if they have lost access to our tables. */
 export const planOwners = async (client: pg.ClientBase): Promise<Step[]> =>
@@ -108,29 +103,11 @@ export async function describeTables(client: pg.ClientBase, names: readonly stri
   return [...tables.values()];
 }
 
-export const SHARED = 'schema ingestion';
-
-/** We use a table comment to store a digest of the SQL that was last applied. */
-const digestComment = (what: string, sql: string): string => `${what} (${digestOf(sql)})`;
-const hasComment = (client: pg.ClientBase, table: string, comment: string): Promise<boolean> =>
-  hasRow(client, `select where obj_description(to_regclass($1), 'pg_class') ^@ $2`, [table, comment]);
-
-export async function planShared(client: pg.ClientBase): Promise<Step[]> {
-  const shared = `${await readSqlFile(new URL('schema.sql', import.meta.url))}\n${await readSqlFile(new URL('marks.sql', import.meta.url))}`;
-  const comment = digestComment('Messages that wait to be published', shared);
-  if (await hasComment(client, 'ingestion.outbox', comment)) return [];
-  await refuseTakenNames(client);
-  const hasSchema = await hasRow(client, `select from pg_namespace where nspname = 'ingestion'`);
-  const create = hasSchema ? '' : 'create schema ingestion;\n';
-  const sql = `${create}${KEEP_PUBLIC_FIRST}\n${shared}\ncomment on table ingestion.outbox is '${comment}';\n`;
-  // Release 1.4.0 added this table, and no table or column has been added since.
-  return [{ subject: SHARED, sql, addsTables: !(await exists(client, 'ingestion.former_keys')) }];
-}
-
-const listComment = (table: TableShape): string => digestComment('Keys of changed rows', functionsSql(table));
+/** The comment of a change list has a digest of the SQL that last created its functions. */
+const listComment = (table: TableShape): string => `Keys of changed rows (${digestOf(functionsSql(table))})`;
 
 /** SQL appended to every step that creates or replaces a table's functions. */
-const finishSql = (table: TableShape): string => `
+export const finishSql = (table: TableShape): string => `
 update ingestion.attached_tables set stem = '${table.stem}', key = ${keyLiteral(table)}, key_numbers = ${keyNumbersOf(table)}
  where name = ${pg.escapeLiteral(table.name)};
 select ${adapterOf(table)};
@@ -165,7 +142,7 @@ async function planNew(
   for (let n = 2; await isTaken(stem); n++) stem = stemOf(`${name} ${n}`);
   const table = { ...given, stem, triggers: [] };
   const register = `
--- Releases up to 1.3.0 have recorded only the names of the previous key.
+-- If no source has described the previous key, only its names show that it was replaced.
 update ingestion.attached_tables set key_shape = '{}'
  where name = ${pg.escapeLiteral(name)} and key_shape is null and source is not null and key <> ${keyLiteral(table)};
 insert into ingestion.attached_tables (name) values (${pg.escapeLiteral(name)})
@@ -194,14 +171,11 @@ async function planUpdate(
   all: readonly Attachment[],
   gap: Gap | undefined,
 ): Promise<Step[]> {
-  await requireSameKey(client, table, attachment);
+  requireSameKey(table, attachment);
   const stepOf = (sql: string): Step[] => (sql === '' ? [] : [{ subject: table.name, sql }]);
   const triggers = triggersSql(table);
   const snapshot = `update ingestion.attached_tables set walk_requested = true where namespace = '${attachment.namespace}';`;
-  const first = [
-    ...stepOf(attachment.name === table.name ? '' : renameSql(all, attachment, table.name)),
-    ...(await planList(client, attachment)),
-  ];
+  const first = stepOf(attachment.name === table.name ? '' : renameSql(all, attachment, table.name));
   if (gap?.needsRebuild) return [...first, rebuildStep(table)];
   return [
     ...first,
@@ -213,7 +187,7 @@ async function planUpdate(
 }
 
 /** Replaces a table's functions and triggers, keeps its waiting changes, and requests a snapshot for those that were missed. */
-function rebuildStep(table: TableShape): Step {
+export function rebuildStep(table: TableShape): Step {
   const sql = `
 -- Fails before it locks the table if the user does not own the list.
 comment on table ${changesOf(table)} is null;
@@ -229,7 +203,7 @@ begin
 end
 $$;
 `;
-  return { subject: table.name, sql, isOptional: true };
+  return { subject: table.name, sql };
 }
 
 /**
@@ -248,48 +222,32 @@ async function planCleanup(client: pg.ClientBase, { name, takenNames }: TableSha
   return found.map(({ sql }) => ({ subject: name, sql: avoidDeadlock(name, true) + sql }));
 }
 
-/** Plans updates to an attached table's change list and trigger functions. If the table, key or a trigger is gone, only the list is updated. */
+/** Plans updates to an attached table's trigger functions. Plans nothing if the table, its key or a trigger is gone. */
 export async function planRefresh(client: pg.ClientBase, attachment: Attachment): Promise<Step[]> {
-  const steps = await planList(client, attachment);
-  if ((await findHolder(client, attachment))?.name !== attachment.name) return steps;
+  if ((await findHolder(client, attachment))?.name !== attachment.name) return [];
   try {
     const table = await describeTable(client, attachment.name);
-    await requireSameKey(client, table, attachment);
-    if (table.triggers.length < TRIGGERS.length || !(await exists(client, changesOf(table)))) return steps;
-    if ((await findGap(client, table.name))?.needsRebuild) return [...steps, rebuildStep(table)];
+    requireSameKey(table, attachment);
+    if (table.triggers.length < TRIGGERS.length || !(await exists(client, changesOf(table)))) return [];
+    if ((await findGap(client, table.name))?.needsRebuild) return [rebuildStep(table)];
     return [
-      ...steps,
       ...(await planFunctions(client, table)),
       ...(await planPartitions(client, table)),
       ...(await planAlways(client, table)),
     ];
   } catch (error) {
-    if (error instanceof ConfigurationError) return steps;
+    if (error instanceof ConfigurationError) return [];
     throw error;
   }
 }
 
-async function planList(client: pg.ClientBase, attachment: Attachment): Promise<Step[]> {
-  const sql = await convertListSql(client, attachment);
-  return sql === undefined
-    ? []
-    : [{ subject: attachment.name, sql, rebuilds: changesOf({ stem: attachment.stem ?? '' }) }];
-}
-
 async function planFunctions(client: pg.ClientBase, table: TableShape): Promise<Step[]> {
   if (await hasComment(client, changesOf(table), listComment(table))) return [];
-  const dropMove = (await hasRow(client, hasMoveTrigger(table))) ? dropMoveTriggerSql(table) : '';
-  return [{ subject: table.name, sql: dropMove + functionsSql(table) + finishSql(table), isOptional: dropMove === '' }];
+  return [{ subject: table.name, sql: functionsSql(table) + finishSql(table) }];
 }
 
-async function planPartitions(client: pg.ClientBase, table: TableShape): Promise<Step[]> {
-  const steps: Step[] = [];
-  if (await hasRow(client, unsuffixedTriggers(table)))
-    steps.push({ subject: table.name, sql: replaceTriggersSql(table) });
-  if (await hasRow(client, unwatchedPartitions(table)))
-    steps.push({ subject: table.name, sql: partitionsSql(table), isOptional: true });
-  return steps;
-}
+const planPartitions = async (client: pg.ClientBase, table: TableShape): Promise<Step[]> =>
+  (await hasRow(client, unwatchedPartitions(table))) ? [{ subject: table.name, sql: partitionsSql(table) }] : [];
 
 /** Plans grants for the source's database user. They are needed when an administrator runs the SQL on that user's behalf. */
 export async function planGrants(client: pg.ClientBase, names: readonly string[]): Promise<Step> {

@@ -3,9 +3,10 @@ import { ConfigurationError } from '../../runtime/configuration.ts';
 import { type Database, relationExists } from '../../db/pool.ts';
 import { isNoteOf, OWN_TRIGGERS } from './identity.ts';
 import { isRecordedKey, type KeyShape, type RecordedKey } from './keys.ts';
+import { requireMigrated } from './migrations/old-form.ts';
 import { hasOwnTable } from './own-objects.ts';
-import { askSource, onSource, preparedAs, sourceHas } from './server.ts';
-import { changesOf, describeTable, stemOf, type TableShape } from './table.ts';
+import { askSource, onSource, preparedAs } from './server.ts';
+import { describeTable, type TableShape } from './table.ts';
 import type { Holder } from './triggers.ts';
 
 /** A row in `ingestion.attached_tables`. The row is kept after the table is detached. */
@@ -13,14 +14,12 @@ export interface Attachment extends RecordedKey {
   /** The table name as last seen by `attach` or a source. */
   name: string;
   namespace: string;
-  /** The base name of the table's change list and functions. Undefined if the table is known to be detached. */
+  /** The base name of the table's change list and functions. Undefined if the table is detached. */
   stem: string | undefined;
   /** The only source allowed to publish the table. Undefined until a source opens the table. */
   source: string | undefined;
-  /** False if the database was last attached by release 1.2.0, which had no `stem`, `key` or `source` columns. */
-  hasColumns: boolean;
-  /** A description of the table's key. Null until a source has opened the table. Undefined if the `key_shape` column does not exist. */
-  keyShape?: KeyShape | null;
+  /** A description of the table's key. Undefined until a source has opened the table. */
+  keyShape?: KeyShape;
   /** The version at which the table's key was last replaced. The next field lists the message ID namespaces used with earlier keys. */
   keySince?: number;
   formerNamespaces?: readonly string[];
@@ -29,62 +28,34 @@ export interface Attachment extends RecordedKey {
 export const exists = (client: Database, table: string): Promise<boolean> =>
   onSource(() => relationExists(client, table));
 
-/** Whether `ingestion.attached_tables` has the given column. Several columns are missing in databases attached by release 1.2.0. */
-export function attachmentsHave(client: Database, column: string): Promise<boolean> {
-  const text = `select from pg_attribute where attrelid = 'ingestion.attached_tables'::regclass and attname = $1`;
-  return sourceHas(client, text, [column]);
+/** Rejects with a `ConfigurationError` if the database has to be migrated first. */
+export async function readAttachments(client: Database): Promise<Attachment[]> {
+  await requireMigrated(client);
+  return selectAttachments(client, 'table ingestion.attached_tables', []);
 }
 
-export const readAttachments = async (client: Database): Promise<Attachment[]> =>
-  (await hasOwnTable(client, 'attached_tables'))
-    ? selectAttachments(client, 'table ingestion.attached_tables', [])
-    : [];
-
-/** Reads at least the attachments that have this table's name or stem. Use it in work that is repeated for each table. */
-export async function readAttachmentsOf(
+/** Reads the attachments that have this table's name or stem. Use it in work that is repeated for each table. */
+export function readAttachmentsOf(
   client: Database,
-  { name, stem, triggers }: Pick<TableShape, 'name' | 'stem' | 'triggers'>,
+  { name, stem }: Pick<TableShape, 'name' | 'stem'>,
 ): Promise<Attachment[]> {
-  if (!(await hasOwnTable(client, 'attached_tables'))) return [];
-  if (await attachmentsHave(client, 'stem')) {
-    // With `or`, PostgreSQL would scan a list of some dozen tables.
-    const rows = `select * from ingestion.attached_tables where name = $1
-        union all select * from ingestion.attached_tables where stem = $2 and name <> $1`;
-    const found = await selectAttachments(client, rows, [name, stem]);
-    if (found.every(({ key }) => key) && (triggers.length === 0 || found.some((one) => one.stem === stem)))
-      return found;
-  }
-  // Release 1.2.0 recorded no stems, and deriving them takes all rows.
-  return readAttachments(client);
+  // With `or`, PostgreSQL would scan a list of some dozen tables.
+  const rows = `select * from ingestion.attached_tables where name = $1
+      union all select * from ingestion.attached_tables where stem = $2 and name <> $1`;
+  return selectAttachments(client, rows, [name, stem]);
 }
 
 async function selectAttachments(client: Database, rows: string, values: unknown[]): Promise<Attachment[]> {
-  const found = await askSource<{
-    row: Omit<Attachment, 'hasColumns'> & {
-      key_numbers?: number[];
-      key_shape?: KeyShape;
-      key_since?: number;
-      former_namespaces?: string[];
-    };
-    hasColumns: boolean;
-    hasKeyShape: boolean;
-  }>(
+  if (!(await hasOwnTable(client, 'attached_tables'))) return [];
+  const found = await askSource<{ attachment: Attachment }>(
     client,
-    `select jsonb_strip_nulls(to_jsonb(t) - 'definition' - 'targets') as row, to_jsonb(t) ? 'stem' as "hasColumns",
-            to_jsonb(t) ? 'key_shape' as "hasKeyShape"
+    `select jsonb_strip_nulls(jsonb_build_object(
+              'name', name, 'namespace', namespace, 'stem', stem, 'source', source, 'key', key, 'keyNumbers', key_numbers,
+              'keyShape', key_shape, 'keySince', key_since, 'formerNamespaces', former_namespaces)) as attachment
        from (${rows}) t order by name`,
     values,
   );
-  const taken = new Set(found.map(({ row }) => row.stem));
-  return found.map(
-    ({ row: { name, namespace, stem, key, key_numbers: keyNumbers, source, ...row }, hasColumns, hasKeyShape }) => ({
-      ...{ name, namespace, key, keyNumbers, source, hasColumns },
-      ...(hasKeyShape && { keyShape: row.key_shape ?? null }),
-      ...(row.key_since !== undefined && { keySince: row.key_since, formerNamespaces: row.former_namespaces ?? [] }),
-      // Tables attached by release 1.2.0 have no recorded key or `stem` (the base name of the change list). Derive their stem from the table name.
-      stem: stem ?? (key || taken.has(stemOf(name)) ? undefined : stemOf(name)),
-    }),
-  );
+  return found.map(({ attachment }) => attachment);
 }
 
 /** Finds a table's attachment even after a rename. A clone with copied triggers has none. */
@@ -117,20 +88,10 @@ export async function findAttachment(client: Database, given: string): Promise<A
   return (table && attachmentOf(all, table)) ?? all.find(({ name }) => names.includes(name));
 }
 
-/** Rejects with a `ConfigurationError` if the table's key has changed since its change list was created. */
-export async function requireSameKey(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
-  // Release 1.2.0 did not record the key, and only accepted primary keys.
-  const isSame = attachment.key
-    ? isRecordedKey(table.columns, table.key, attachment)
-    : table.hasPrimaryKey && (await countKeyColumns(client, table)) === table.key.length;
-  if (!isSame)
+/** Throws a `ConfigurationError` if the table's key has changed since its change list was created. */
+export function requireSameKey(table: TableShape, attachment: Attachment): void {
+  if (!isRecordedKey(table.columns, table.key, attachment))
     throw new ConfigurationError(`${lostKey(table, attachment)}. Restore it, or detach the table and attach it again`);
-}
-
-/** Counts a change list's key columns, which all precede column `n`. Includes columns that were dropped along with their type. */
-async function countKeyColumns(client: Database, table: TableShape): Promise<number> {
-  const text = `select attnum - 1 as count from pg_attribute where attrelid = to_regclass($1) and attname = 'n'`;
-  return (await askSource<{ count: number }>(client, text, [changesOf(table)]))[0]?.count ?? 0;
 }
 
 export const lostKey = ({ name }: Pick<TableShape, 'name'>, { key }: RecordedKey): string =>
@@ -140,16 +101,13 @@ export const lostKey = ({ name }: Pick<TableShape, 'name'>, { key }: RecordedKey
  * SQL that records an attached table's new name. If another attachment has that name, we add a suffix to free it up. A copy's kind is named after its
  * table by default, so the kind may change too. If the table's kinds were never recorded, we cannot detect that, so we request a snapshot.
  */
-export function renameSql(all: readonly Attachment[], { namespace, stem }: Attachment, name: string): string {
-  const literal = (text: string | undefined) => (text === undefined ? 'null' : pg.escapeLiteral(text));
-  const other = all.find((one) => one.name === name && one.namespace !== namespace);
+export function renameSql(all: readonly Attachment[], { namespace }: Attachment, name: string): string {
+  const literal = pg.escapeLiteral(name);
+  const isTaken = all.some((one) => one.name === name && one.namespace !== namespace);
   const makeRoom = `
-update ingestion.attached_tables set name = name || '~' || left(namespace::text, 8), stem = coalesce(stem, ${literal(other?.stem)})
- where name = ${literal(name)} and namespace <> '${namespace}';`;
-  return `${other ? makeRoom : ''}
-update ingestion.attached_tables t
-   set name = ${literal(name)}, stem = ${literal(stem)}, walk_requested = walk_requested or to_jsonb(t) ->> 'targets' is null
- where namespace = '${namespace}';
+update ingestion.attached_tables set name = name || '~' || left(namespace::text, 8) where name = ${literal} and namespace <> '${namespace}';`;
+  return `${isTaken ? makeRoom : ''}
+update ingestion.attached_tables set name = ${literal}, walk_requested = walk_requested or targets is null where namespace = '${namespace}';
 `;
 }
 

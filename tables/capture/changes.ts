@@ -141,12 +141,11 @@ export async function countRows(pool: Pool, { shape }: Attached, slot?: string):
     pool,
     `
       select published::float8 as published, last_walk::float8 as "lastWalk", walked_rows::float8 as walked,
-             walk::float8 as version, to_jsonb(a) -> 'targets' as targets,
+             walk::float8 as version, targets,
              case when walk is not null then extract(epoch from now() - walk_began_at)::float8 end as seconds,
              c.unpublished, ${estimateOf(shape.name)} as estimate,
-             -- A database that release 1.2.0 has attached may lack this column.
-             greatest(c.changed, case when coalesce(last_walk, 0) <= (to_jsonb(a) #>> '{definition,outdatedAt}')::bigint then published end) as changed
-        from ingestion.attached_tables a,
+             greatest(c.changed, case when coalesce(last_walk, 0) <= (definition ->> 'outdatedAt')::bigint then published end) as changed
+        from ingestion.attached_tables,
              (select coalesce(sum(rows), 0)::float8 as unpublished, count(*) filter (where rows = 0 and not is_new)::float8 as changed
                 from (select sum(rows) as rows, min(n) filter (where rows = 1) is not distinct from min(n) as is_new
                         from ${changesOf(shape)} group by ${keyNames(shape).join(', ')}) k) c

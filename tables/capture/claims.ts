@@ -28,14 +28,12 @@ export async function checkAttachment(client: Database, table: TableShape, sourc
   const attach = `order-ingestion attach DATABASE_URL ${asArgument(name)}`;
   if (!attachment || !(await exists(client, changesOf(table))))
     throw new NotAttachedError(`${name} is not attached. Run: ${attach}`);
-  if (attachment.name !== name && !attachment.hasColumns)
-    throw new NotAttachedError(`${name} was attached as ${attachment.name}. To keep its messages, run: ${attach}`);
   if ((attachment.source ?? source) !== source)
     throw new ConfigurationError(
       `${name} belongs to source ${attachment.source ?? ''}, and two sources would each get only a part of its changes. Remove it from ` +
         `source ${source}. Or, to hand it over, stop the other source and run: ${attach} --source ${source}`,
     );
-  await requireSameKey(client, table, attachment);
+  requireSameKey(table, attachment);
   return attachment;
 }
 
@@ -43,7 +41,7 @@ export async function checkAttachment(client: Database, table: TableShape, sourc
 export async function claimTable(client: Database, table: TableShape, source: string): Promise<Attachment> {
   const attachment = await checkAttachment(client, table, source);
   await catchUp(client, table, attachment);
-  if (!attachment.hasColumns || attachment.source === source) return attachment;
+  if (attachment.source === source) return attachment;
   const claim = 'update ingestion.attached_tables set source = $2 where namespace = $1 and coalesce(source, $2) = $2';
   const isClaimed = await sourceHas(client, claim, [attachment.namespace, source]);
   // If the claim failed, another source probably won the race. Check again to raise the matching error.
@@ -54,7 +52,6 @@ export async function claimTable(client: Database, table: TableShape, source: st
 export async function catchUp(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
   if (attachment.name !== table.name)
     await askSource(client, renameSql(await readAttachmentsOf(client, table), attachment, table.name));
-  if (!attachment.key) return;
   // A restore can renumber the columns.
   if (attachment.keyNumbers?.join() !== table.key.map(({ number }) => number).join())
     await askSource(
@@ -65,19 +62,16 @@ export async function catchUp(client: Database, table: TableShape, attachment: A
 }
 
 /** Gives up ownership of a table that the source no longer publishes. The next source to claim it republishes all rows. */
-export async function releaseTable(client: Database, { namespace, hasColumns, keyShape }: Attachment): Promise<void> {
+export async function releaseTable(client: Database, { namespace, keyShape }: Attachment): Promise<void> {
   const ofKey = keyShape ? `, key_shape = key_shape || '{"isReleased": true}'` : '';
-  const text = `update ingestion.attached_tables set walk_requested = true${hasColumns ? ', source = null' : ''}${ofKey} where namespace = $1`;
+  const text = `update ingestion.attached_tables set walk_requested = true, source = null${ofKey} where namespace = $1`;
   await askSource(client, text, [namespace]);
 }
 
-/** Returns the outbox's source. Returns null if the outbox is unclaimed, or undefined if the `source` column does not exist. */
-export async function readOutboxSource(client: Database): Promise<string | null | undefined> {
-  const [row] = await askSource<{ sent: { source?: string | null } }>(
-    client,
-    'select to_jsonb(s) as sent from ingestion.outbox_sent s',
-  );
-  return row?.sent.source;
+/** Returns the outbox's source, or null if the outbox is unclaimed. */
+export async function readOutboxSource(client: Database): Promise<string | null> {
+  const [row] = await askSource<{ source: string | null }>(client, 'select source from ingestion.outbox_sent');
+  return row?.source ?? null;
 }
 
 /**
@@ -93,7 +87,7 @@ export async function ownsOutbox(
     await askSource(client, 'update ingestion.outbox_sent set source = $1 where source is null', [source]);
     owner = await readOutboxSource(client);
   }
-  if (owner === undefined || owner === null || owner === source) return true;
+  if (owner === null || owner === source) return true;
   const text = 'select from ingestion.attached_tables where source = $1 and stem is not null';
   if (hasTables && (await sourceHas(client, text, [owner]))) return false;
   throw new ConfigurationError(

@@ -5,7 +5,6 @@ import type { Database, Pool } from '../../db/pool.ts';
 import { askSource } from './server.ts';
 import { FIRST_CUSTOM_ID } from './table.ts';
 import { isNoteOf, OWN_TRIGGERS, ownTable } from './identity.ts';
-import { attachmentsHave } from './attachments.ts';
 
 type ByName<Value> = Readonly<Record<string, Value>>;
 
@@ -128,9 +127,8 @@ export function unlistedChange(before: Definition, now: Definition, published: r
   return undefined;
 }
 
-/** Reads the stored definitions, by table name. Resolves with undefined if release 1.2.0 attached the database. */
-export async function readKeptDefinitions(client: Database): Promise<Map<string, Definition> | undefined> {
-  if (!(await attachmentsHave(client, 'definition'))) return undefined;
+/** Reads the stored definitions, by table name. */
+export async function readKeptDefinitions(client: Database): Promise<Map<string, Definition>> {
   const text = `select name, definition - 'outdatedAt' as definition from ingestion.attached_tables where definition is not null`;
   const rows = await askSource<{ name: string; definition: Definition }>(client, text);
   return new Map(rows.map(({ name, definition }) => [name, definition]));

@@ -26,11 +26,11 @@ update ingestion.attached_tables set name = ${name}
 }
 
 /** Detaching preserves the namespace and key column names that are used to derive message IDs. */
-export function detachStep({ name, namespace, stem = '', hasColumns }: Attachment, holder: Holder | undefined): Step {
-  const forget = `update ingestion.attached_tables set published = null, walk = null, walked = null${hasColumns ? ', stem = null' : ''}
+export function detachStep({ name, namespace, stem = '' }: Attachment, holder: Holder | undefined): Step {
+  const forget = `update ingestion.attached_tables set published = null, walk = null, walked = null, stem = null
  where namespace = '${namespace}';\n`;
-  const unlisted = hasColumns ? `delete from ingestion.unlisted_changes where stem = ${pg.escapeLiteral(stem)};\n` : '';
-  const former = `do $$ begin delete from ${formerKeysOf({ stem })}; exception when undefined_table then null; end $$;\n`;
+  const unlisted = `delete from ingestion.unlisted_changes where stem = ${pg.escapeLiteral(stem)};\n`;
+  const former = `delete from ${formerKeysOf({ stem })};\n`;
   return { subject: holder?.name ?? name, sql: dropAllSql({ stem }, holder) + forget + unlisted + former };
 }
 
@@ -52,19 +52,16 @@ async function findAttached(client: pg.ClientBase, names: readonly string[]): Pr
 /** Returns a warning for each table that has unpublished changes or an unfinished snapshot. */
 export async function warnOfWaitingChanges(client: pg.ClientBase, names: readonly string[]): Promise<string[]> {
   const warnings: string[] = [];
-  for (const { name, namespace, stem = '', hasColumns } of await findAttached(client, names)) {
+  for (const { name, namespace, stem = '' } of await findAttached(client, names)) {
     if (!(await exists(client, changesOf({ stem })))) continue;
-    const unlisted = hasColumns
-      ? ` union all select rows from ingestion.unlisted_changes where stem = ${pg.escapeLiteral(stem)}`
-      : '';
     const [waiting] = await rowsOf<{ changes: number; deletions: number; isInSnapshot: boolean }>(
       client,
       `select changes, deletions, walk_requested or walk is not null as "isInSnapshot"
          from ingestion.attached_tables,
               (select count(*)::float8 as changes, count(*) filter (where rows = -1)::float8 as deletions
-                 from (select rows from ${changesOf({ stem })}${unlisted}) entries) counts
+                 from (select rows from ${changesOf({ stem })} union all select rows from ingestion.unlisted_changes where stem = $2) entries) counts
         where namespace = $1`,
-      [namespace],
+      [namespace, stem],
     );
     if (waiting?.changes)
       warnings.push(
@@ -109,7 +106,7 @@ const DROP_UNUSED_COUNT = `
 -- If the database is attached again, the books need the number of messages that were sent.
 do $$
 begin
-  if not exists (select from ingestion.outbox_sent s where messages > 0 or to_jsonb(s) -> 'others' <> '{}') then
+  if not exists (select from ingestion.outbox_sent where messages > 0 or others <> '{}') then
     drop table ingestion.outbox_sent;
   end if;
 end

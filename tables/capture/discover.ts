@@ -49,7 +49,7 @@ export async function findExisting(client: pg.ClientBase, tables: readonly strin
 export async function findPublished(client: pg.ClientBase, tables: readonly string[]): Promise<string[]> {
   if (!(await relationExists(client, 'ingestion.attached_tables'))) return [];
   const text = `select name from ingestion.attached_tables
-                 where name = any ($1) and (last_walk is not null or walk is not null or to_jsonb(attached_tables) ->> 'source' is not null)`;
+                 where name = any ($1) and (last_walk is not null or walk is not null or source is not null)`;
   return (await rowsOf<{ name: string }>(client, text, [tables])).map(({ name }) => name);
 }
 

@@ -1,7 +1,6 @@
 // Message IDs are derived from a key's text. A type migration can change that text (1 becomes 1.00) or make it invalid. The old text, or
 // *former key*, must be published as deleted. The change list cannot store it, so it is queued in `ingestion.former_keys` instead.
 import pg from 'pg';
-import { ConfigurationError } from '../../runtime/configuration.ts';
 import { forKeys, type Key } from './compare.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { isMarked } from './bad-bytes.ts';
@@ -37,10 +36,6 @@ export async function publishAgain(pool: Pool, table: Publishable, keys: readonl
     (key.every((value, n) => value === spelled?.[n]) ? current : former).push(key);
   await listKeys(pool, table, current);
   if (former.length === 0) return;
-  if (!shape.isSchemaCurrent)
-    throw new ConfigurationError(
-      `An earlier release has attached ${shape.name}, so keys that its types no longer allow cannot be deleted. Repeat attach`,
-    );
   await askSource(pool, {
     text: 'insert into ingestion.former_keys (stem, key) select $1, json_array_elements($2)',
     values: [shape.stem, JSON.stringify(former)],

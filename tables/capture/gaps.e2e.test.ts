@@ -9,6 +9,7 @@ import { readDefinitions, unlistedChange } from './definitions.ts';
 import { planDetach } from './detach.ts';
 import { findGap, findOutboxGap } from './gaps.ts';
 import { copyTriggersSql, crashServer, createApplication, useServer } from './guest.fixture.ts';
+import { planMigration } from './migrations/plan.ts';
 import { runPlan } from './steps.ts';
 import { warnOfSetup } from './warnings.ts';
 
@@ -129,7 +130,8 @@ test.each(['1.2.0', '1.3.0', '1.4.0'])(
                                                from pg_tables where schemaname = 'ingestion'); end $$`;
     await app.query(writeToAll);
     await expect(app.query('delete from invoices')).rejects.toThrow('permission denied');
-    expect((await findGap(clerk, 'public.invoices'))?.reason).toContain('writes to public.invoices are failing');
+    expect((await findGap(clerk, 'public.invoices'))?.reason).toContain('run as clerk, who has lost permissions');
+    await runPlan(app, await planMigration(app));
     await attachAs(app);
     await app.query(`delete from invoices; delete from ingestion.outbox; ${writeToAll}`);
     expect(await findGap(app, 'public.invoices')).toBeUndefined();

@@ -31,8 +31,6 @@ interface Facts {
   isDisabled: boolean | null;
   /** An owner of the trigger functions who lacks a permission. */
   lockedOut: string | null;
-  /** Null for the functions of release 1.4.0 or earlier. */
-  seal: string | null;
 }
 
 /** SQL that fingerprints the functions of a change list. The list's comment records the result when we create them. `stem` is SQL. */
@@ -50,7 +48,7 @@ const ownerMay = (table: string, privilege: string): string => `
                          and not (select rolsuper or rolbypassrls from pg_roles where oid = proowner)))`;
 
 const FACTS = `
-  select name, quote_ident(current_user) as user, own.stem is not null as "isAttached", events, seal, parts.*,
+  select name, quote_ident(current_user) as user, own.stem is not null as "isAttached", events, parts.*,
          relkind = 'r' and exists (select from pg_inherits where inhparent = c.oid) as "hasHeirs", row_security_active(c.oid) as "hasPolicy",
          seal <> ${sealOf('own.stem')} as "isReplaced",
          (select min(proowner::regrole::text) from pg_proc p
@@ -74,8 +72,7 @@ const FACTS = `
              from tree, lateral (select format('%s.%I', relnamespace::regnamespace, relname) as part, relkind = 'f' as is_foreign
                                    from pg_class where oid = id offset 0) r, lateral (
                     select bool_or(tgqual is not null or cardinality(tgattr::int2[]) > 0 or tgconstraint <> 0
-                                   or split_part(proname, '_', 2) || tgtype not in ('new5', 'new17', 'gone9', 'truncated34'))
-                             filter (where not proname ^@ 'note_moved_') as is_altered,
+                                   or split_part(proname, '_', 2) || tgtype not in ('new5', 'new17', 'gone9', 'truncated34')) as is_altered,
                            bool_or(tgenabled in ('D', 'R')) as is_disabled,
                            string_agg(format('enable always trigger %I', tgname), ', ' order by tgname) filter (
                              where tgenabled in ('D', 'R')
@@ -134,9 +131,7 @@ function gapOfTriggers({ name, events, lockedOut, enabling, ...facts }: Facts, c
   if (enabling !== null)
     return because(facts.isDisabled ? 'triggers are disabled' : 'a subscription bypasses its triggers', enabling);
   if (lockedOut !== null) {
-    const reason =
-      `${facts.seal === null ? `The application's writes to ${name} are failing` : unrecorded}, because its triggers run as ${lockedOut}, ` +
-      `who has lost permissions. ${AS_OWNER}${command}`;
+    const reason = `${unrecorded}, because its triggers run as ${lockedOut}, who has lost permissions. ${AS_OWNER}${command}`;
     return { problem: 'permission', reason, needsRebuild: true };
   }
   if (facts.isReplaced) return { ...because('a function of its triggers was replaced or dropped'), needsRebuild: true };

@@ -17,9 +17,9 @@ export const ownTable = (name: string): string =>
 
 /** An SQL condition that is true if function `p` is a trigger function of this change list. */
 export const isNoteOf = (stem: string): string => `p.pronamespace = ${OUR_SCHEMA}
-  and p.proname = any (array[${['new', 'gone', 'moved', 'truncated'].map((what) => `'note_${what}_' || ${stem}`).join(', ')}]::name[])`;
+  and p.proname = any (array[${['new', 'gone', 'truncated'].map((what) => `'note_${what}_' || ${stem}`).join(', ')}]::name[])`;
 
-/** SQL for the value of a mark. It is null if release 1.4.0 or earlier attached the table. */
+/** SQL for the value of a mark. It is null if the list has no mark. */
 export const readMark = (stem: string): string =>
   `(select substring(prosrc from '[{][0-9,]+[}]')::oid[] from pg_proc
      where proname = ('mark_of_' || ${stem})::name and pronamespace = ${OUR_SCHEMA} and pronargs = 0)`;
@@ -44,11 +44,11 @@ const rankOf = (table: string, stem: string): string => `(
  */
 export const CALLING_TRIGGERS = `
   (select tgrelid, tgname, s.stem,
-          'ingestion_' || case when proname ^@ 'note_moved_' then 'move' when tgtype & 32 > 0 then 'truncate'
-                               when tgtype & 4 > 0 then 'insert' when tgtype & 8 > 0 then 'delete' else 'update' end as event
+          'ingestion_' || case when tgtype & 32 > 0 then 'truncate' when tgtype & 4 > 0 then 'insert'
+                               when tgtype & 8 > 0 then 'delete' else 'update' end as event
      from pg_trigger t, lateral (
-            select proname, prosrc, substr(proname, 6 + strpos(substr(proname, 6), '_')) as stem from pg_proc
-             where oid = tgfoid and pronamespace = ${OUR_SCHEMA} and proname ~ '^note_(new|gone|moved|truncated)_' offset 0) s
+            select prosrc, substr(proname, 6 + strpos(substr(proname, 6), '_')) as stem from pg_proc
+             where oid = tgfoid and pronamespace = ${OUR_SCHEMA} and proname ~ '^note_(new|gone|truncated)_' offset 0) s
     where not tgisinternal and ${IS_ON_ROOT}
       and (${readMark('s.stem')} is not null or prosrc ~ 'ingestion[.](note_slowly[(]|changes_[a-z0-9_]+ [(]k1,)')) g`;
 

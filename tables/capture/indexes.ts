@@ -25,5 +25,5 @@ export async function planIndexes(client: pg.ClientBase, added: number): Promise
   const isDue = (await exists(client, 'ingestion.attached_tables'))
     ? (await hasRow(client, CAN_CREATE)) && (await hasRow(client, HAS_MANY, [added]))
     : added >= MANY_TABLES;
-  return isDue ? [{ subject: 'schema ingestion', sql: CREATE, isOptional: true }] : [];
+  return isDue ? [{ subject: 'schema ingestion', sql: CREATE }] : [];
 }

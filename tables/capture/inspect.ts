@@ -85,7 +85,6 @@ export const rowsThatFit = (shape: TableShape, side: Compared, range: KeyRange, 
 
 /** Counts a table's unpublished changes: its change list entries up to the given entry number, plus the deletions queued in `former_keys`. */
 export async function countEntries(pool: Pool, { shape }: Publishable, last: string): Promise<number> {
-  const former = shape.isSchemaCurrent ? `(select count(*) from ${formerKeysOf(shape)})` : '0';
-  const text = `select (count(*) + ${former})::int as entries from ${changesOf(shape)} where n <= $1`;
+  const text = `select (count(*) + (select count(*) from ${formerKeysOf(shape)}))::int as entries from ${changesOf(shape)} where n <= $1`;
   return (await askSource<{ entries: number }>(pool, text, [last]))[0]?.entries ?? 0;
 }

@@ -1,7 +1,6 @@
 // Each source keeps an inventory of its database's tables and columns, to detect what a migration has renamed or added.
 import pg from 'pg';
 import { exists } from './attachments.ts';
-import type { Definition } from './definitions.ts';
 import { chooseKey, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
 import { askSource, sourceHas } from './server.ts';
 import { OWN_TRIGGERS } from './identity.ts';
@@ -149,7 +148,7 @@ export function isAsCataloged({ id, name, columns }: KnownTable, { tables }: Inv
 }
 
 interface KeptInventories {
-  /** Whether the inventories table exists. It is missing if `attach` has never run, or last ran with release 1.3.0 or earlier. */
+  /** Whether the inventories table exists. It is missing until the database is attached. */
   canKeep: boolean;
   own: Inventory | undefined;
   /** The tables as they were at the first `attach`. */
@@ -175,56 +174,10 @@ export async function saveInventory(
   return sourceHas(client, text, [source, JSON.stringify(now), JSON.stringify(before)]);
 }
 
-/** Builds an inventory from the data recorded by release 1.3.0. Resolves with undefined if the source has never opened a table. */
-export async function readReleasedInventory(
-  client: Database,
-  source: string,
-  { tables: now }: Catalog,
-): Promise<Inventory | undefined> {
-  const rowsOf = async <Row>(table: string) => {
-    const text = `select to_jsonb(t) as row from ${table} t where to_jsonb(t) ->> 'source' = $1`;
-    const rows = (await exists(client, table)) ? await askSource<{ row: Row }>(client, text, [source]) : [];
-    return rows.map(({ row }) => row);
-  };
-  const attached = await rowsOf<{
-    name: string;
-    stem: string | null;
-    key: string[] | null;
-    definition?: Definition | null;
-  }>('ingestion.attached_tables');
-  if (!attached.some(({ definition }) => definition)) return undefined;
-  const tables = attached.flatMap(({ name, stem, key, definition }, n): KnownTable[] => {
-    if (stem === null) return [];
-    const parts = now.filter(({ id }) => Object.hasOwn(definition?.files ?? {}, id));
-    // A restored or recreated table gets a negative ID, which matches no OID and so forces a lookup by name.
-    const id = parts.find((one) => one.stem === stem)?.id ?? -1 - n;
-    const columns = Object.entries(definition?.columns ?? {})
-      .map(([column, { identity }]) => ({
-        name: column,
-        number: parseInt(identity, 10),
-        isKey: key?.includes(column) ?? false,
-      }))
-      .sort((a, b) => a.number - b.number);
-    const partitions = parts.filter((one) => id > 0 && one.id !== id);
-    return [
-      { id, name, stem, columns },
-      ...partitions.map((one) => ({ id: one.id, name: one.name, ancestors: [id], columns: [] })),
-    ];
-  });
-  for (const { id, name } of await rowsOf<{ id: string; name: string }>('ingestion.hidden_tables')) {
-    const known = tables.find((one) => one.id === Number(id) || (one.id < 0 && one.name === name));
-    if (known) known.hides = true;
-    else tables.push({ id: Number(id), name, ancestors: [], columns: [], hides: true });
-  }
-  return { epoch: null, tables };
-}
-
 /** Returns the names of the attached tables that the source has started publishing. */
 export async function readPublishedNames(client: Database, source: string): Promise<Set<string>> {
   if (!(await exists(client, 'ingestion.attached_tables'))) return new Set();
-  // Release 1.2.0 did not record the source.
-  const text = `select name from ingestion.attached_tables t
-                 where coalesce(walk, last_walk) is not null and coalesce(to_jsonb(t) ->> 'source', $1) = $1`;
+  const text = `select name from ingestion.attached_tables where coalesce(walk, last_walk) is not null and coalesce(source, $1) = $1`;
   return new Set((await askSource<{ name: string }>(client, text, [source])).map(({ name }) => name));
 }
 
@@ -232,13 +185,13 @@ export async function readPublishedNames(client: Database, source: string): Prom
 export interface StartedTable {
   name: string;
   stem: string | null;
-  /** Undefined or null if the release that published the table did not record its kinds. */
-  targets?: readonly KeptTarget[] | null;
+  /** Null if the table's kinds have not been recorded. */
+  targets: readonly KeptTarget[] | null;
 }
 
 /** Includes the tables of other sources, because a source can take over a running copy. */
 export async function readStartedTables(client: Database): Promise<StartedTable[]> {
   if (!(await exists(client, 'ingestion.attached_tables'))) return [];
-  const text = `select to_jsonb(t) - 'definition' as row from ingestion.attached_tables t where coalesce(walk, last_walk) is not null`;
-  return (await askSource<{ row: StartedTable }>(client, text)).map(({ row }) => row);
+  const text = 'select name, stem, targets from ingestion.attached_tables where coalesce(walk, last_walk) is not null';
+  return askSource<StartedTable>(client, text);
 }

@@ -34,7 +34,7 @@ export const uniqueKeysOf = (table: string): string => `(
 
 /** The key columns chosen when the table was attached. Message IDs are derived from their values, so the choice must stay stable. */
 export interface RecordedKey {
-  /** Undefined if release 1.2.0 attached the table. */
+  /** Undefined if the key is unknown. */
   key: readonly string[] | undefined;
   /** The column numbers, which still identify a column after a rename. */
   keyNumbers: readonly number[] | undefined;
@@ -80,7 +80,7 @@ export async function readRecordedKeys(client: Database, only?: Identity) {
 }
 
 /** Resolves a recorded key to its columns, mirroring `ingestion.find_key`. Dropped columns map to undefined. */
-const columnsOfKey = <Column extends NumberedColumn>(
+export const columnsOfKey = <Column extends NumberedColumn>(
   columns: readonly Column[],
   { key = [], keyNumbers }: RecordedKey,
 ): (Column | undefined)[] =>

@@ -17,9 +17,6 @@ export interface Sent {
   cancels?: boolean;
 }
 
-/** Defaults for columns that an outbox from release 1.2.0 lacks. If the outbox is read in a subquery, SQL looks up missing columns in this row. */
-const ADDED_COLUMNS = '(select null::timestamptz as send_at, false as cancels) added';
-
 /** Whether `sendIn` has derived the ID from a key, which gives a UUID of version 8. See `KEYED_PREFIX`. */
 export const hasKey = ({ messageId }: Sent): boolean => messageId[14] === '8';
 const HAS_KEY = `substr(message_id::text, 15, 1) = '8'`;
@@ -46,10 +43,8 @@ export async function readOutbox(pool: Pool, { limit, last }: { limit: number; l
     withSettings(pool, async (client) => {
       await client.query(`select ${WAITS_BRIEFLY}`);
       return client.query<[string, string, Sent['kind'], Sent['data'], number | null, boolean]>({
-        text: `select o.* from ${ADDED_COLUMNS}, lateral (
-                 select n::text, message_id, ${select('kind')}, ${select('data::text')}, ceil(extract(epoch from send_at) * 1000)::float8, cancels
-                   from ingestion.outbox o where n <= $2 order by o.n limit $1) o
-                order by o.n::bigint`,
+        text: `select n::text, message_id, ${select('kind')}, ${select('data::text')}, ceil(extract(epoch from send_at) * 1000)::float8, cancels
+                 from ingestion.outbox o where n <= $2 order by o.n limit $1`,
         values: [limit, last],
         rowMode: 'array',
       });
@@ -78,19 +73,16 @@ export async function confirmOutbox(pool: Pool, sent: readonly Sent[]): Promise<
 
 /** Counts a source's outbox messages. If another source has taken over the outbox, only those published before the takeover count. */
 export async function countOutbox(pool: Pool, source: string): Promise<{ rows: number; unpublished: number }> {
-  // `to_jsonb` tolerates missing columns. Release 1.2.0 had neither `source` nor `others`.
-  const [row] = await askBriefly<{
-    sent: { messages: number; source?: string | null; others?: object };
-    unsent: number;
-  }>(
+  const [row] = await askBriefly<{ messages: number; owner: string | null; others: object; unsent: number }>(
     pool,
-    `select to_jsonb(s) as sent, (select count(*)::float8 from ingestion.outbox where not cancels and not ${HAS_KEY}) as unsent
-       from ingestion.outbox_sent s, ${ADDED_COLUMNS}`,
+    `select messages::float8, source as owner, others,
+            (select count(*)::float8 from ingestion.outbox where not cancels and not ${HAS_KEY}) as unsent
+       from ingestion.outbox_sent`,
   );
   if (!row) return { rows: 0, unpublished: 0 };
-  const { sent, unsent } = row;
-  if ((sent.source ?? source) === source) return { rows: sent.messages + unsent, unpublished: unsent };
-  return { rows: Number(new Map(Object.entries(sent.others ?? {})).get(source) ?? 0), unpublished: 0 };
+  const { messages, owner, others, unsent } = row;
+  if ((owner ?? source) === source) return { rows: messages + unsent, unpublished: unsent };
+  return { rows: Number(new Map(Object.entries(others)).get(source) ?? 0), unpublished: 0 };
 }
 
 export async function readOutboxBacklog(pool: Pool): Promise<Backlog> {

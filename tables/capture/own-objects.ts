@@ -4,9 +4,10 @@ import pg from 'pg';
 import type { Database } from '../../db/pool.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { CALLING_TRIGGERS, OUR_SCHEMA } from './identity.ts';
+import { RETIRED_FUNCTIONS, RETIRED_TABLES } from './migrations/retired.ts';
 import { askSource, sourceHas } from './server.ts';
 
-/** The first columns of each shared table, which are the same in all releases. */
+/** The first columns of each shared table. They never change. */
 const TABLES = {
   attached_tables: 'name namespace published walk_requested walk walked',
   outbox: 'n message_id kind data',
@@ -14,10 +15,10 @@ const TABLES = {
   unlisted_changes: 'stem n key rows',
   former_keys: 'stem id key',
   inventories: 'source inventory',
-  hidden_tables: 'source id name pattern columns',
+  ...RETIRED_TABLES,
 };
 
-/** A part of the body of each shared function, which is the same in all releases. */
+/** A part of the body of each shared function. These parts never change. */
 const FUNCTIONS = {
   'send(text, json)': 'a message may have at most',
   'send(text, json, timestamp with time zone)': 'ingestion.complete_entry(',
@@ -34,8 +35,7 @@ const FUNCTIONS = {
   'adapt_list(text)': 'of_stem',
   'mark_table(text)': 'of_stem',
   'is_marked(oid, oid[], oid)': 'mark[3]',
-  'key_columns(oid, text, integer)': 'attrelid = of_table',
-  'merge_entries(regclass, tid)': 'indrelid = list',
+  ...RETIRED_FUNCTIONS,
 };
 
 const valuesOf = (entries: Record<string, string>): string =>
@@ -46,7 +46,7 @@ const valuesOf = (entries: Record<string, string>): string =>
 const COLUMNS = `(select string_agg(attname || ' ', '' order by attnum) from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped)`;
 
 /** We create this table first and never drop it, so nothing is ours without it. */
-const IS_INSTALLED = `exists (select from pg_class c
+export const IS_INSTALLED = `exists (select from pg_class c
   where relnamespace = ${OUR_SCHEMA} and relname = 'attached_tables' and ${COLUMNS} ^@ '${TABLES.attached_tables} ')`;
 
 /** SQL that lists what has the name of one of our shared objects: its `type`, `id`, qualified `name`, and whether it `is_ours`. */
@@ -65,14 +65,13 @@ export const SHARED_OBJECTS = `(
             from ${valuesOf({ versions: 'next_version()', outbox_n_seq: 'outbox' })}
                  join pg_class c on relname = name::name and relnamespace = ${OUR_SCHEMA}) objects) shared`;
 
-/** SQL that selects the OIDs of all our tables and sequences. The change lists of release 1.3.0 and earlier have a sequence. */
-export const OWN_RELATIONS = `
-  with lists as (
-    select oid from pg_class c
-     where relnamespace = ${OUR_SCHEMA} and relkind = 'r' and relname ^@ 'changes_' and ${COLUMNS} ~ '^(k[0-9]+ )*n rows ')
-  select id from ${SHARED_OBJECTS} where is_ours and type <> 'function'
-   union all table lists
-   union all select objid from pg_depend join pg_sequence on seqrelid = objid where classid = 'pg_class'::regclass and refobjid in (table lists)`;
+/** SQL that selects the OIDs of all change lists. */
+export const LISTS = `
+  select oid from pg_class c
+   where relnamespace = ${OUR_SCHEMA} and relkind = 'r' and relname ^@ 'changes_' and ${COLUMNS} ~ '^(k[0-9]+ )*n rows '`;
+
+/** SQL that selects the OIDs of all our tables and sequences. */
+export const OWN_RELATIONS = `select id from ${SHARED_OBJECTS} where is_ours and type <> 'function' union all ${LISTS}`;
 
 export const hasOwnTable = (client: Database, name: keyof typeof TABLES): Promise<boolean> =>
   sourceHas(
@@ -102,7 +101,7 @@ export const isStemTaken = (client: Database, stem: string): Promise<boolean> =>
   sourceHas(
     client,
     `select from pg_class where relnamespace = ${OUR_SCHEMA} and relname = ('changes_' || $1)::name
-      union all select from pg_proc, unnest('{note_new, note_gone, note_moved, note_truncated, adapt_list, shorten_list, mark_of}'::text[]) start
+      union all select from pg_proc, unnest('{note_new, note_gone, note_truncated, adapt_list, shorten_list, mark_of}'::text[]) start
                  where pronamespace = ${OUR_SCHEMA} and proname = (start || '_' || $1)::name`,
     [stem],
   );

@@ -131,7 +131,7 @@ export function readChanges(
   const isLater = after ? `and (${order}) > (${asListed(shape, keyTexts(after)).join(', ')})` : '';
   // Equal keys with different text (1 vs. 1.00) are separate messages. If a page boundary splits them, the next run picks up the rest.
   const spellings = shape.key.flatMap(({ baseType = '', customType }, n) =>
-    ONE_SPELLING.test(baseType) || (customType && shape.isSchemaCurrent) ? [] : `k${n + 1}::text`,
+    ONE_SPELLING.test(baseType) || customType ? [] : `k${n + 1}::text`,
   );
   const entries = `
     (select ${order}, string_agg(n::text, ',') as numbers, string_agg(place, '","') as places
@@ -296,9 +296,8 @@ async function readPage(
       `select ingestion.next_version()::float8, ${serverOf(shape)}, ${WAITS_BRIEFLY}, ${setLocally({ transaction_read_only: 'on' })}`,
       // This is a separate statement, so that it sees all rows that were committed before the version was assigned.
       queryOf(select),
-      // Check that the table's definition is unchanged. The read above holds a lock that blocks migrations, so this check cannot race with
-      // one. We read `reruns` through `to_jsonb`, because databases attached by release 1.2.0 lack that column.
-      `select ${isCurrent}, (select to_jsonb(a) -> 'reruns' from ingestion.attached_tables a where name = ${pg.escapeLiteral(shape.name)})`,
+      // Check that the table's definition is unchanged. The read above holds a lock that blocks migrations, so this check cannot race with one.
+      `select ${isCurrent}, (select reruns from ingestion.attached_tables where name = ${pg.escapeLiteral(shape.name)})`,
     ];
     const query = { text: statements.join(';'), rowMode: 'array' as const };
     // A multi-statement query returns an array of results, which the driver's typings do not reflect.

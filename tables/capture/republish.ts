@@ -9,7 +9,6 @@ import { type Page, type Publishable, type Rerun, WAITS_BRIEFLY } from './pages.
 import { inSourceTransaction } from './server.ts';
 import { requestSnapshot } from './snapshots.ts';
 import { changesOf, keyNames, keyOfRow, type TableShape } from './table.ts';
-import { attachmentsHave } from './attachments.ts';
 import { nextVersion } from './targets.ts';
 
 type Bounds = Pick<Rerun, 'from' | 'to'>;
@@ -33,9 +32,6 @@ function isWithin(shape: TableShape, columns: readonly string[], { from, to }: B
       : `(${columns.slice(0, bound.length).join(', ')}) ${operator} (${bound.map((value, n) => `$${values.push(value)}::text::${types[n] ?? ''}`).join(', ')})`;
   return `${compare('>=', from)} and ${compare('<=', to)}`;
 }
-
-/** Whether the database can store reruns. False for databases attached by release 1.2.0. */
-export const keepsReruns = (pool: Pool): Promise<boolean> => attachmentsHave(pool, 'reruns');
 
 /**
  * Queues the rows within the bounds for republishing. If `rerun` names a kind, that kind reprocesses even unchanged rows. Resolves with the

@@ -20,28 +20,27 @@ create table if not exists ingestion.attached_tables (
   -- The version at which the last complete walk began.
   last_walk     bigint,
   -- The cluster in which the last walk began. In another one, the database was restored, and all rows are published again.
-  system_identifier bigint
-);
-alter table ingestion.attached_tables
-  -- The end of the names of the table's list and functions. If it is null, it follows from `name`.
-  add column if not exists stem text,
+  system_identifier bigint,
+  -- The end of the names of the table's list and functions. Null once the table is detached.
+  stem text,
   -- The names of the columns whose values the list contains.
-  add column if not exists key text[],
+  key text[],
   -- Their numbers in the catalog, which identify them after a rename.
-  add column if not exists key_numbers smallint[],
+  key_numbers smallint[],
   -- The columns of the key with their types, as a source last saw them. A source compares them to notice that the key was replaced.
-  add column if not exists key_shape jsonb,
+  key_shape jsonb,
   -- The version at which that last happened. Each key has a namespace of its own.
-  add column if not exists key_since bigint,
-  add column if not exists former_namespaces uuid[],
+  key_since bigint,
+  former_namespaces uuid[],
   -- The only source that may publish the table.
-  add column if not exists source text,
+  source text,
   -- The kinds of its messages, each with the part that it adds to their IDs, and a hash of its columns, filter and mask.
-  add column if not exists targets jsonb,
+  targets jsonb,
   -- The versions at which reruns were requested, each with its kind and its range of keys.
-  add column if not exists reruns jsonb,
+  reruns jsonb,
   -- What the catalog said about the table when a source last looked. A source compares it to notice that values were rewritten.
-  add column if not exists definition jsonb;
+  definition jsonb
+);
 
 -- Returns a higher number at each call. Call it first in a transaction that then reads rows: the lock ensures that a higher version never
 -- contains an older row. Because of the clock, versions continue to rise after a backup is restored.
@@ -56,13 +55,12 @@ $$;
 -- Changes whose keys do not fit into their list, because the application has changed the type of the key. `adapt_list` moves them there.
 create table if not exists ingestion.unlisted_changes (
   stem text not null,
-  n    bigint not null,
+  n    bigint not null default date_part('epoch', clock_timestamp()) * 1000000,
   -- Null if the changed rows are not known, so that all rows have to be published again.
   key  text[],
   rows smallint not null
 );
-alter table ingestion.unlisted_changes alter n drop identity if exists, drop constraint if exists unlisted_changes_pkey, replica identity full;
-alter table ingestion.unlisted_changes alter n set default date_part('epoch', clock_timestamp()) * 1000000;
+alter table ingestion.unlisted_changes replica identity full;
 create index if not exists unlisted_changes_stem on ingestion.unlisted_changes (stem);
 
 -- Keys that a destination still has, but the types of their table reject or spell differently. The source publishes their deletion.
@@ -267,21 +265,19 @@ create table if not exists ingestion.outbox (
   n          bigint generated always as identity primary key,
   message_id uuid not null default gen_random_uuid(),
   kind       text not null,
-  data       json not null
-);
-alter table ingestion.outbox
+  data       json not null,
   -- When the message is due. Null means at once.
-  add column if not exists send_at timestamptz check (send_at between 'epoch' and '9999-01-01'),
+  send_at    timestamptz check (send_at between 'epoch' and '9999-01-01'),
   -- The entry is not a message, but cancels the earlier one with its ID.
-  add column if not exists cancels boolean not null default false;
+  cancels    boolean not null default false
+);
 create table if not exists ingestion.outbox_sent (
   single boolean primary key default true check (single),
-  messages bigint not null default 0
-);
-alter table ingestion.outbox_sent
+  messages bigint not null default 0,
   -- The only source that may publish the outbox. `messages` counts what it has sent, and `others` what its predecessors have, by name.
-  add column if not exists source text,
-  add column if not exists others jsonb not null default '{}';
+  source text,
+  others jsonb not null default '{}'
+);
 insert into ingestion.outbox_sent default values on conflict do nothing;
 
 -- Sends a message once the transaction commits, and returns its ID. A caller needs `execute` on this function.
@@ -302,7 +298,7 @@ begin
   -- `alter table` locks the table and then its sequence. The opposite order would deadlock with it.
   lock table ingestion.outbox in row exclusive mode;
   -- Takes the next number without `nextval`. Rolling the block back releases the lock at once, and the sequence keeps its value. The clock
-  -- leaves gaps for sessions that still run the function of an earlier release.
+  -- tells the source when the message was sent.
   begin
     perform pg_advisory_xact_lock(hashtextextended('ingestion.send', 0));
     entry := setval('ingestion.outbox_n_seq', greatest(

@@ -4,7 +4,7 @@ import { OUR_SCHEMA } from './identity.ts';
 
 export const SEND = 'function ingestion.send(text, json)';
 
-/** Selects the function. It is public when it is new, if release 1.5.0 or earlier has created it, and after a restore without privileges. */
+/** Selects the function. It is public when it is new, and after a restore without privileges. */
 export const FIND_SEND = `
       select oid as id, proowner, pronamespace, has_function_privilege('public', oid, 'execute') as is_public from pg_proc
        where proname = 'send' and pronamespace = ${OUR_SCHEMA} and pronargs = 2 and prosrc ~ 'send[.]kind'`;

@@ -31,8 +31,8 @@ export async function continueSnapshot(pool: Pool, { shape }: Publishable): Prom
         returning attached_tables.*
       )
       select walk::text as version, walked, walked_rows::float8 as rows, walk_began_at as "beganAt", null as targets from begun
-       union all select walk::text, walked, walked_rows::float8, walk_began_at, to_jsonb(a) -> 'targets'
-                   from ingestion.attached_tables a where name = $1 and walk is not null`,
+       union all select walk::text, walked, walked_rows::float8, walk_began_at, targets
+                   from ingestion.attached_tables where name = $1 and walk is not null`,
     values: [shape.name],
   });
   const skipping = row?.targets?.filter(({ skipped }) => (skipped?.until ?? 0) >= Number(row.version)) ?? [];

@@ -10,10 +10,6 @@ export interface Step {
   sql: string;
   /** True if the step creates tables or columns, which would be missing on logical replication subscribers. */
   addsTables?: boolean;
-  /** True if the step is not part of an upgrade that the application needs. */
-  isOptional?: boolean;
-  /** The change list that this step rebuilds. The rebuild blocks writers, and takes longer for larger lists. */
-  rebuilds?: string;
   /** True if the step has the grants for its own table, and leaves the others to a later step. */
   hasGrants?: boolean;
 }

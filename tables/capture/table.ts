@@ -24,7 +24,6 @@ export interface TableShape {
   columns: readonly Column[];
   /** The primary key, or the unique key used in its place. */
   key: readonly Column[];
-  hasPrimaryKey: boolean;
   isPartitioned: boolean;
   /** Which of our `TRIGGERS` exist on the table. Empty if the table is not attached. */
   triggers: readonly string[];
@@ -32,11 +31,6 @@ export interface TableShape {
   takenNames?: readonly string[];
   /** The name suffix for this table's objects in the `ingestion` schema, e.g. `public_invoices`. Stable across table renames. */
   stem: string;
-  /**
-   * False if the `ingestion` schema dates from release 1.3.0 or earlier. Those schemas have no `is_valid` or `former_keys`, and their
-   * change lists store custom key types natively instead of as text.
-   */
-  isSchemaCurrent?: boolean;
 }
 
 /** Types with a lower OID are built in and never change. */
@@ -52,13 +46,11 @@ export async function describeTable(client: Database, given: string): Promise<Ta
     triggers: string[];
     takenNames: string[];
     stem: string | null;
-    isSchemaCurrent: boolean;
   }>(client, {
     ...preparedAs(client, 'describe_table'),
     text: `select c.oid::int8::float8 as id, format('%I.%I', nspname, relname) as name, relkind as kind, triggers, stem,
             ${uniqueKeysOf('c.oid')} as keys,
-            array(select tgname::text from pg_trigger where tgrelid = c.oid and not tgisinternal except select unnest(names)) as "takenNames",
-            exists (select from pg_proc where proname = 'is_valid' and pronamespace = to_regnamespace('ingestion')) as "isSchemaCurrent"
+            array(select tgname::text from pg_trigger where tgrelid = c.oid and not tgisinternal except select unnest(names)) as "takenNames"
        from pg_class c join pg_namespace n on n.oid = relnamespace,
             lateral (select coalesce(array_agg(event), '{}') as triggers, array_agg(tgname::text) as names, min(stem) as stem
                        from ${OWN_TRIGGERS} where tgrelid = c.oid) own
@@ -74,29 +66,31 @@ export async function describeTable(client: Database, given: string): Promise<Ta
     );
   if (table.kind !== 'r' && table.kind !== 'p')
     throw new ConfigurationError(`${table.name} is not a table. Attach the tables that it reads`);
-  const columns = await askSource<Column>(client, {
-    text: `select quote_ident(attname) as name, attname::text as "plainName", format_type(atttypid, atttypmod) as type,
-            ${baseTypeOf('atttypid')} as "baseType", attnum as number,
-            (with recursive layers (id) as (select atttypid union all select typbasetype from layers, ${typeRowOf('id')} t)
-             select format_type(id, -1) from layers, ${typeRowOf('id')} t where typtype <> 'd' and id >= ${FIRST_CUSTOM_ID}) as "customType"
-       from pg_attribute where attrelid = $1::oid and attnum > 0 and not attisdropped order by attnum`,
-    values: [table.id],
-  });
-  const { name, keys, triggers, takenNames, stem, isSchemaCurrent } = table;
+  const columns = await readTableColumns(client, table.id);
+  const { name, keys, triggers, takenNames, stem } = table;
   const key = chooseKey(columns, keys, (await readRecordedKeys(client, table))(table));
   if (key.length === 0) throw new ConfigurationError(lacksKey(name));
   return {
     name,
     columns: [...new Set([...key, ...columns])],
     key,
-    hasPrimaryKey: keys.some(({ isPrimary }) => isPrimary),
     isPartitioned: table.kind === 'p',
     triggers,
     takenNames,
     stem: stem ?? stemOf(name),
-    isSchemaCurrent,
   };
 }
+
+/** Reads the columns of the table with this OID. */
+export const readTableColumns = (client: Database, id: number): Promise<Column[]> =>
+  askSource<Column>(client, {
+    text: `select quote_ident(attname) as name, attname::text as "plainName", format_type(atttypid, atttypmod) as type,
+            ${baseTypeOf('atttypid')} as "baseType", attnum as number,
+            (with recursive layers (id) as (select atttypid union all select typbasetype from layers, ${typeRowOf('id')} t)
+             select format_type(id, -1) from layers, ${typeRowOf('id')} t where typtype <> 'd' and id >= ${FIRST_CUSTOM_ID}) as "customType"
+       from pg_attribute where attrelid = $1::oid and attnum > 0 and not attisdropped order by attnum`,
+    values: [id],
+  });
 
 export const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 8);
 

@@ -7,7 +7,7 @@ import type { Database } from '../../db/pool.ts';
 
 /** An entry in `ingestion.attached_tables.targets`. Retained even after the kind is removed from the config. */
 export interface KeptTarget {
-  /** Part of the target's message IDs, so it never changes. Empty for a table's first kind, to keep IDs compatible with release 1.2.0. */
+  /** Part of the target's message IDs, so it never changes. Empty for a table's first kind. */
   slot: string;
   kind: string;
   /** A hash of the options that affect the target's messages. Null if the target was removed from the config. */
@@ -36,8 +36,8 @@ interface SnapshotVersions {
 }
 
 export interface KeptTargets extends SnapshotVersions {
-  /** Null until a source opens the table. Undefined if the database was attached by release 1.2.0 and has no `targets` column. */
-  targets: readonly KeptTarget[] | null | undefined;
+  /** Null until a source records the table's kinds. */
+  targets: readonly KeptTarget[] | null;
   isRequested: boolean;
 }
 
@@ -47,7 +47,7 @@ export interface WantedTarget extends Pick<KeptTarget, 'kind' | 'columns' | 'fil
   filled?: readonly string[];
   aliases: readonly string[];
   digest: string;
-  /** True if the target uses only options that release 1.2.0 had. Upgrading then needs no snapshot, as its messages are probably unchanged. */
+  /** True if the target neither filters nor masks rows. A table that was published before its kinds were recorded then needs no snapshot. */
   isPlain: boolean;
 }
 
@@ -67,7 +67,7 @@ export function planTargets(table: string, kept: KeptTargets, wanted: readonly W
   const wasPublished = kept.walk !== null || kept.lastWalk !== null;
   if (!kept.targets && wasPublished && wanted.length > 1)
     throw new ConfigurationError(
-      `${table} has several kinds, but release 1.2.0 has not recorded which of them owns its messages. Start the source once with only ` +
+      `${table} has several kinds, but the database has not recorded which of them owns its messages. Start the source once with only ` +
         'the kind that the table had, and then add the others',
     );
   const before = kept.targets ?? [];
@@ -119,13 +119,12 @@ export const readDatabaseId = async (client: Database): Promise<string> =>
   (await askSource<{ id: string }>(client, `select ${RUNNING_DATABASE_ID} as id`))[0]?.id ?? '';
 
 export async function readTargets(client: Database, namespace: string): Promise<KeptTargets> {
-  const [row] = await askSource<Omit<KeptTargets, 'targets'> & { row: Partial<Pick<KeptTargets, 'targets'>> }>(client, {
-    text: `select to_jsonb(t) - 'definition' as row, walk::float8, last_walk::float8 as "lastWalk", walk_requested as "isRequested"
-             from ingestion.attached_tables t where namespace = $1`,
+  const [kept] = await askSource<KeptTargets>(client, {
+    text: `select targets, walk::float8, last_walk::float8 as "lastWalk", walk_requested as "isRequested"
+             from ingestion.attached_tables where namespace = $1`,
     values: [namespace],
   });
-  const { walk = null, lastWalk = null, isRequested = true } = row ?? {};
-  return { targets: row?.row.targets, walk, lastWalk, isRequested };
+  return kept ?? { targets: null, walk: null, lastWalk: null, isRequested: true };
 }
 
 /**
@@ -138,7 +137,7 @@ export async function saveTargets(
   kept: KeptTargets,
   plan: TargetPlan,
 ): Promise<boolean> {
-  if (kept.targets === undefined || isDeepStrictEqual(kept.targets, plan.targets)) return true;
+  if (isDeepStrictEqual(kept.targets, plan.targets)) return true;
   // Do not start a snapshot if one is already requested, since a requested snapshot covers all targets.
   const version = plan.outdated.length === 0 || kept.isRequested ? null : await nextVersion(client);
   const targets = plan.targets.map((target): KeptTarget => {

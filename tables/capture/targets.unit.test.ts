@@ -16,7 +16,7 @@ function after(...configs: WantedTarget[][]) {
 
 const [a, b, c] = [kind('a'), kind('b'), kind('c')];
 
-test('an upgrade starts a snapshot only if the config uses a new option', () => {
+test('a published table without recorded kinds needs a snapshot only if the config filters or masks it', () => {
   expect(after([b])).toEqual({ slots: { b: '' }, outdated: [] });
   expect(after([kind('b', { isPlain: false })])).toEqual({ slots: { b: '' }, outdated: [''] });
   expect(() => after([a, b])).toThrow('Start the source once with only the kind that the table had');

@@ -252,27 +252,20 @@ function triggerName({ isPartitioned, stem, takenNames }: TableShape, trigger: s
 }
 
 /** Selects the triggers that call the functions of a change list. */
-const triggersOf = (stem: Stem): string => `
+export const triggersOf = (stem: Stem): string => `
     select from pg_trigger where tgfoid in (to_regproc('${noteOf(stem, 'new')}'), to_regproc('${noteOf(stem, 'gone')}'))`;
 
-/** Selects the unsuffixed triggers that release 1.3.0 or earlier created on a partitioned table. */
-export const unsuffixedTriggers = (table: TableShape): string =>
-  `${triggersOf(table)} and tgname ~ '^ingestion_(insert|update|delete)$' and ${table.isPartitioned}`;
+/** Selects the triggers that are set to `enable always`, which the user could not do again after replacing them. */
+export const irreplaceableTriggers = (table: Stem): string => `${triggersOf(table)}
+       and tgenabled = 'A' and not pg_has_role((select relowner from pg_class where oid = tgrelid), 'usage')`;
 
 const refuseWeakerTriggers = (table: TableShape): string => `
 do ${dollarQuoted(`
 begin
-  if exists (${triggersOf(table)}
-       and tgenabled = 'A' and not pg_has_role((select relowner from pg_class where oid = tgrelid), 'usage')) then
+  if exists (${irreplaceableTriggers(table)}) then
     raise insufficient_privilege using message = 'only the owner of the table can replace triggers that are set to "enable always"';
   end if;
 end`)};`;
-
-/** SQL that recreates triggers whose names lack a suffix. Renaming them would require ownership, and miss partitions before PostgreSQL 15. */
-export const replaceTriggersSql = (table: TableShape): string => `${refuseWeakerTriggers(table)}
-update ingestion.attached_tables set walk_requested = true
- where stem = '${table.stem}' and exists (${unsuffixedTriggers(table)} and tgenabled not in ('O', 'A'));
-${dropSql(table, ['new', 'gone'], table)}${functionsSql(table)}${triggersSql({ ...table, triggers: ['ingestion_truncate'] })}`;
 
 const ifPermitted = (statement: string): string => `do ${dollarQuoted(`
 begin
@@ -314,7 +307,7 @@ end`)};
 export type Holder = Pick<TableShape, 'name' | 'isPartitioned'> & { isPartition?: boolean };
 
 /** Drops functions and, by cascade, their triggers. Only the table's owner could drop the triggers directly. */
-function dropSql(stem: Stem, functions: readonly string[], table: Holder | undefined): string {
+export function dropSql(stem: Stem, functions: readonly string[], table: Holder | undefined): string {
   const drop = `
 -- Clones of the table lose their triggers, too. Waiting long for several tables could cause a deadlock.
 select set_config('lock_timeout', least(100, nullif(setting::int, 0))::text, true) from pg_settings
@@ -344,15 +337,10 @@ $$;
 `;
 const NOTE_FUNCTIONS = `select set_config('ingestion.functions', array(select oid from pg_proc where proname ~ '^note_')::text, true) is null;`;
 
-/** Release 1.2.0 used a fifth trigger to record key changes. */
-export const hasMoveTrigger = (table: TableShape): string =>
-  `select where to_regprocedure('${noteOf(table, 'moved')}()') is not null`;
-export const dropMoveTriggerSql = (table: TableShape): string => dropSql(table, ['moved'], table);
-
 const dropFunctionsSql = (
   stem: Stem,
   table: Holder | undefined,
-): string => `${dropSql(stem, ['new', 'gone', 'moved', 'truncated'], table)}
+): string => `${dropSql(stem, ['new', 'gone', 'truncated'], table)}
 drop function if exists ${adapterOf(stem)}, ${shortenerOf(stem)}(tid), ${markOf(stem)};${dropNoticesSql(stem.stem)}`;
 
 /** SQL that drops a table's triggers, and creates its functions again as the current user. The owner of our schema can always drop them. */

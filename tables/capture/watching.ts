@@ -41,11 +41,12 @@ export async function findWork(
   );
   if (hasOutbox) parts.push(`select '${OUTBOX}', max(n) from ${OUTBOX} having max(n) is not null`);
   if (tables.length > 0)
-    parts.push(`
+    parts.push(
+      `
       select name, null from ingestion.attached_tables
-       where walk_requested or walk is not null or system_identifier <> (select system_identifier from pg_control_system())`);
-  if (tables.some(({ isSchemaCurrent }) => isSchemaCurrent))
-    parts.push('select name, -1 from ingestion.attached_tables where stem in (select stem from ingestion.former_keys)');
+       where walk_requested or walk is not null or system_identifier <> (select system_identifier from pg_control_system())`,
+      'select name, -1 from ingestion.attached_tables where stem in (select stem from ingestion.former_keys)',
+    );
   if (parts.length === 0) return { changes, snapshots, former };
   const text = parts.join(' union all ');
   const names = new Set(tables.map(({ name }) => name));
@@ -90,7 +91,7 @@ const CONDITIONS = `
  */
 export async function readConditions(pool: Pool): Promise<Map<string, string>> {
   const all = await readAttachments(pool);
-  const unlisted = all.some(({ key }) => key)
+  const unlisted = all.some(({ stem }) => stem)
     ? await askSource<{ stem: string }>(
         pool,
         'select stem from ingestion.attached_tables a where exists (select from ingestion.unlisted_changes u where u.stem = a.stem)',

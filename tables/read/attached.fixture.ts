@@ -4,6 +4,7 @@ import { Registry } from 'prom-client';
 import { onTestFinished } from 'vitest';
 import { createTasks } from '../../runtime/tasks.ts';
 import { planAttach } from '../capture/attach.ts';
+import { planMigration } from '../capture/migrations/plan.ts';
 import { runPlan } from '../capture/steps.ts';
 import { createPool, withClient } from '../../db/pool.ts';
 import { createSourcePool } from '../capture/pool.ts';
@@ -56,7 +57,10 @@ export async function createAttached(sql: string, tables: Record<string, string[
   });
   await application.query(sql);
   const attach = (...names: string[]) =>
-    withClient(application, async (client) => runPlan(client, await planAttach(client, names)));
+    withClient(application, async (client) => {
+      await runPlan(client, await planMigration(client));
+      await runPlan(client, await planAttach(client, names));
+    });
   const given = Object.entries(tables).map(([table, columns]) => ({
     ...{ table, kind: copyOf({ columns })(table), deletes: 'follow' as const, columns },
   }));

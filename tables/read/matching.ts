@@ -51,7 +51,6 @@ interface State extends Matching {
 /** Resolves with the targets to open, plus a reason for each matched table that was skipped. */
 export async function matchTables(client: Database, matching: Matching): Promise<Matched> {
   const listed = matching.patterns?.length ? await listTables(client) : undefined;
-  // Create the guard first, because detaching a table deletes the metadata that earlier releases recorded for it.
   let guard = await guardHidden(client, matching);
   if (!listed) return { targets: matching.tables, stopped: [], dropped: [], guard };
   const read = async (): Promise<State> => ({
@@ -130,8 +129,8 @@ async function detachOutdated(state: State): Promise<boolean> {
   if (!attaching) return false;
   let isChanged = false;
   for (const attachment of state.attachments) {
-    const { name, stem, key, source } = attachment;
-    if (stem === undefined || !key || (source ?? system) !== system || !isMatched(state, name)) continue;
+    const { name, stem, source } = attachment;
+    if (stem === undefined || (source ?? system) !== system || !isMatched(state, name)) continue;
     const holder = holderOf(state, attachment);
     if (holder && (holder.name === name || keepsAttachment(state, holder.name))) continue;
     const isUnused = source === undefined || (await leavesNothing(state, attachment));

@@ -115,7 +115,7 @@ export function messageOfSent({ n, messageId: id, kind, data, sendAt, cancels }:
     return { kind: shown(kind), id, source, command: 'cancel', ...(alias && { alias }) };
   }
   const faultOfData = typeof data === 'string' ? faultOfJson(data) : faultOfBytes(data);
-  // Entry numbers are microsecond timestamps, except in release 1.2.0, which counted up from 1.
+  // `ingestion.send` numbers entries with microsecond timestamps. A number from the column's default says nothing about the time.
   const sentAt = Number(n) > 1e15 ? Math.ceil(Number(n) / 1_000) : undefined;
   if (isKind && faultOfData === undefined) return { kind, id, source, json: shown(data), sendAt, sentAt };
   const fault = isKind ? faultOfData : `has "${shown(kind).slice(0, 80)}" as its kind, which is not the name of a kind`;

@@ -118,7 +118,7 @@ export async function followKey(
       `${name} has a new key. Start its source, which then publishes all rows again`,
     );
   const now = isReplaced ? { columns } : continued(keyShape ?? {}, columns);
-  if (!claims || keyShape === undefined || (!isReplaced && isDeepStrictEqual(keyShape, now))) return false;
+  if (!claims || (!isReplaced && isDeepStrictEqual(keyShape, now))) return false;
   // If another table used to have this name, mark it for republishing too, because rebuilding the copy takes its messages out of the balance.
   if (isReplaced && displaced) await saveKeyShape(client, displaced, {}, false);
   await saveKeyShape(client, attachment, now, isReplaced);

@@ -131,13 +131,12 @@ test('options that do not fit stop the table, and the reason shows no hidden val
   expect(await reasonOf(pattern)).toContain('has been renamed to hash');
 });
 
-test('a table that release 1.2.0 has attached works as before, and attaching it again publishes nothing', async () => {
+test('a published table whose kinds are not recorded keeps its messages, once the config names only one', async () => {
   const { pool, run } = await createUsers();
   const listed = copy({ columns: ['text'] });
-  await pool.query('alter table ingestion.attached_tables drop targets');
   const first = await run(listed);
-  await expect(run(listed, search)).rejects.toThrow('Run: order-ingestion attach');
-  await pool.query('alter table ingestion.attached_tables add targets jsonb');
+  await pool.query('update ingestion.attached_tables set targets = null');
+  await expect(run(listed, search)).rejects.toThrow('Start the source once with only the kind that the table had');
   expect(await run(listed)).toEqual([]);
   const widened = await run(copy({ columns: ['text', 'role'] }));
   expect(widened.map(({ id }) => id)).toEqual(first.map(({ id }) => id));

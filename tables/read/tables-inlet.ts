@@ -141,9 +141,9 @@ async function* readTables(
     }
     for (const table of tables) {
       const last = work?.changes.get(table.shape.name);
-      if (work ? work.former.has(table.shape.name) : table.shape.isSchemaCurrent)
+      if (!work || work.former.has(table.shape.name))
         yield* isolated('changes', reader.changesAndFormerKeys(table), table);
-      else if (work && last === undefined) watch.succeeded(table.shape.name, 'changes');
+      else if (last === undefined) watch.succeeded(table.shape.name, 'changes');
       else yield* isolated('changes', reader.changes(table, last), table);
     }
   }

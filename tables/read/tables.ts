@@ -4,6 +4,7 @@ import { probeTable } from '../capture/changes.ts';
 import { checkAttachment, claimTable, NotAttachedError, ownsOutbox } from '../capture/claims.ts';
 import { type Definition, hasColumnsOf, readDefinitions } from '../capture/definitions.ts';
 import { findGap, findOutboxGap } from '../capture/gaps.ts';
+import { requireMigrated } from '../capture/migrations/old-form.ts';
 import { refuseTakenNames } from '../capture/own-objects.ts';
 import { hasOutbox, OUTBOX, probeOutbox } from '../capture/outbox.ts';
 import type { Publishable } from '../capture/pages.ts';
@@ -44,7 +45,7 @@ export interface OpenedTables {
   dropped?: DroppedTable[];
   added?: Addition[];
   warnings?: string[];
-  /** Upgrade instructions, set if the database still has triggers from an earlier release. */
+  /** Says what to run if the source cannot update our functions in its database. */
   outdated?: string | undefined;
 }
 
@@ -56,12 +57,13 @@ interface GivenTables extends Matching {
 
 const TABLES_PER_REPORT = 100;
 
-/** Opens the outbox and every table that the config lists or matches. Rejects only if the database is unavailable or is a standby. */
+/** Opens the outbox and every table that the config lists or matches. Rejects only if the database is unavailable, is a standby or needs a migration. */
 export async function openTables(
   client: Database,
   { claims = false, unchanged: known = [], onProgress, ...matching }: GivenTables,
 ): Promise<OpenedTables> {
   await refuseStandby(client);
+  await requireMigrated(client);
   const { system } = matching;
   const { targets: tables, stopped, dropped, guard } = await matchTables(client, { ...matching, claims });
   const database = await readDatabaseId(client);

@@ -1,5 +1,4 @@
 // A target is a (table, kind) pair. This file decides which row data each target receives.
-import { asArgument } from '../capture/attachments.ts';
 import { unlessCopied } from '../capture/copied-values.ts';
 import type { Definition } from '../capture/definitions.ts';
 import { checkFilter, columnsIn } from '../capture/filter.ts';
@@ -75,18 +74,12 @@ export async function openTargets(
     if (claims && entry.kind.copying) descriptions.set(entry, await describeTarget(client, entry, opening));
   for (;;) {
     const kept = await readTargets(client, namespace);
-    if (kept.targets === undefined && (wanted.length > 1 || !wanted[0]?.isPlain))
-      throw new TableProblem(
-        'not_attached',
-        `Release 1.2.0 has attached ${shape.name}, which is not enough for several kinds, where, except, map, or a copy of all columns. ` +
-          `Run: order-ingestion attach DATABASE_URL ${asArgument(shape.name)}`,
-      );
     const plan = planTargets(shape.name, kept, wanted);
     const targets = entries.map((entry) => {
       const { slot = '' } = plan.targets.find(({ kind }) => kind === entry.kind.name) ?? {};
       return targetOf(entry, opening, slot, descriptions.get(entry));
     });
-    if (!claims || kept.targets === undefined) return { targets, isCurrent: permit.isCurrent };
+    if (!claims) return { targets, isCurrent: permit.isCurrent };
     if (await saveTargets(client, namespace, kept, plan))
       return { targets, isCurrent: `${permit.isCurrent} and ${hasTargets(namespace, plan.targets)}` };
   }

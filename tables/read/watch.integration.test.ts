@@ -37,8 +37,6 @@ test('rows are published again after migrations that change their values, even i
     Object.fromEntries([...names, 'parted'].map((name) => [name, ['v']])),
   );
   await shop.attach(...names, 'parted');
-  // As release 1.2.0 has attached it.
-  await shop.sql('alter table ingestion.attached_tables drop definition; comment on table ingestion.outbox is null');
   const first = await shop.start({ isContinuous: false });
   await first.run();
   await first.stop();
@@ -65,18 +63,6 @@ test('rows are published again after migrations that change their values, even i
   ).toEqual(expected.sort());
   expect(await changed()).toEqual([]);
   expect(await second.run()).toMatchObject({ published: 0 });
-});
-
-test('a running source notices a rewrite even if it may not keep definitions in the database', async () => {
-  const shop = await createAttached('create table t (id int primary key, v int); insert into t values (1, 10)', {
-    t: ['v'],
-  });
-  await shop.attach('t');
-  await shop.sql('alter table ingestion.attached_tables drop column if exists definition');
-  await shop.start({ migrates: false });
-  await eventually(async () => expect(await shop.rowsOf('t')).toHaveProperty('1'));
-  await shop.sql('alter table t alter v type int using v * 100');
-  await eventually(async () => expect(await shop.rowsOf('t')).toMatchObject({ 1: { data: { v: '1000' } } }));
 });
 
 test('a source sets its triggers to "enable always" again after a loader has enabled them', async () => {

@@ -159,7 +159,7 @@ export function watchTables(options: Options) {
     logged = now;
   }
 
-  /** Rejects only if the database is unavailable, or is a standby. */
+  /** Rejects only if the database is unavailable, is a standby or needs a migration. */
   async function open(): Promise<OpenedTables> {
     const { made } = requests;
     let latest = known && performance.now() < known.pollAt ? known.opened : undefined;
@@ -203,21 +203,16 @@ export type TableWatch = ReturnType<typeof watchTables>;
 
 /**
  * Returns a function that compares tables with their previous definitions and requests snapshots as needed. Definitions are persisted, so
- * that changes made during downtime are also detected. Falls back to memory if the database has no `definition` column.
+ * that changes made during downtime are also detected.
  */
 function createComparison({ pool, logger }: Options) {
-  const remembered = new Map<string, Definition>();
-
-  async function compareTable(table: PublishedTable, kept: Map<string, Definition> | undefined): Promise<void> {
+  async function compareTable(table: PublishedTable, before: Definition | undefined): Promise<void> {
     const { shape, definition, published } = table;
-    const before = kept?.get(shape.name) ?? remembered.get(shape.name);
     const change =
       before &&
       (unlistedChange(before, definition, published) ?? (await partitionChange(pool, shape, before, definition)));
-    if (kept && !isDeepStrictEqual(kept.get(shape.name), definition))
+    if (!isDeepStrictEqual(before, definition))
       await saveDefinition(pool, shape.name, definition, change !== undefined);
-    else if (change !== undefined) await requestSnapshot(pool, table);
-    remembered.set(shape.name, definition);
     if (change !== undefined) logger.warn(`all rows of ${shape.name} will be published again, because ${change}`);
     if (before && !isDeepStrictEqual(before.triggers, definition.triggers))
       for (const warning of await onSource(() => warnOfTriggers(pool, [shape.name]))) logger.warn(warning);
@@ -234,6 +229,6 @@ function createComparison({ pool, logger }: Options) {
       }
     if (tables.length === 0) return;
     const kept = await readKeptDefinitions(pool);
-    for (const table of tables) await compareTable(table, kept);
+    for (const table of tables) await compareTable(table, kept.get(table.shape.name));
   };
 }

@@ -15,9 +15,9 @@ const IS_ATTACHED = `select from ${OWN_TRIGGERS} where tgrelid = to_regclass($1)
  */
 const IS_OWN_SOURCE = `
   with noted as (
-    select to_jsonb(a) ->> 'source' as source
-      from ingestion.attached_tables a, jsonb_path_query(to_jsonb(a), '$.targets[*]') target
-     where to_jsonb(a) ->> 'stem' in (select stem from ${OWN_TRIGGERS} where tgrelid = to_regclass($1))
+    select a.source
+      from ingestion.attached_tables a, jsonb_path_query(a.targets, '$[*]') target
+     where a.stem in (select stem from ${OWN_TRIGGERS} where tgrelid = to_regclass($1))
        and target ->> 'kind' = any ($2) and target ->> 'database' = ${RUNNING_DATABASE_ID}
   ), described as (
     select id, found_in = ${DATABASE_ID} as was_found, split_part(description ->> 'keyId', '.', 1) = to_regclass($1)::oid::text as is_same,

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { createAttached } from '../../tables/read/attached.fixture.ts';
+import { adviseMigration } from '../../tables/capture/migrations/old-form.ts';
 import { isOutdated } from '../../tables/capture/updates.ts';
 import { rowsOf, withClient } from '../../db/pool.ts';
 import { readDump } from './restore.ts';
@@ -14,21 +15,19 @@ test.each(['the source', 'attach'])(
   '%s replaces the triggers of release 1.3.0, and keeps the waiting changes',
   async (who) => {
     const shop = await createMoods();
-    const checkAsDoctor = () => withClient(shop.application, (client) => isOutdated(client, 'shop'));
-    await shop.sql(`insert into moods (mood) values ('sad'), ('sad')`);
-    const old = await shop.start({ isContinuous: false, migrates: false });
-    await old.run();
-    expect(Object.keys(await shop.rowsOf('moods'))).toEqual(['1,sad', '2,sad']);
-    expect((await old.state()).outdated).toContain('Run: order-ingestion attach DATABASE_URL.');
-    expect(await checkAsDoctor()).toBe(true);
+    await shop.sql(`insert into moods (mood) values ('sad'), ('sad'); delete from moods where id = 1;
+                    update ingestion.attached_tables set walk_requested = false, published = 0`);
+    expect(await adviseMigration(shop.application)).toContain('run: order-ingestion attach DATABASE_URL.');
 
-    await shop.sql('delete from moods where id = 1');
-    await (who === 'attach' ? shop.attach() : old.stop());
-    const source = who === 'attach' ? old : await shop.start({ isContinuous: false });
-    expect(await source.run()).toMatchObject({ published: 1 });
-    expect(await shop.rowsOf('moods')).toMatchObject({ '1,sad': { deleted: 'follow' } });
+    if (who === 'attach') await shop.attach();
+    const source = await shop.start({ isContinuous: false, migrates: who !== 'attach' });
+    expect(await source.run()).toMatchObject({ published: 2 });
+    expect(await shop.rowsOf('moods')).toMatchObject({
+      '1,sad': { deleted: 'follow' },
+      '2,sad': { data: { id: '2' } },
+    });
     expect(await source.state()).not.toHaveProperty('outdated');
-    expect(await checkAsDoctor()).toBe(false);
+    expect(await withClient(shop.application, isOutdated)).toBe(false);
 
     await withClient(shop.application, async (client) => {
       await client.query(`insert into moods (mood) values ('sad'); select ingestion.send('mail', '{}')`);

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { planAttach } from '../../tables/capture/attach.ts';
-import { countOutbox, readOutbox } from '../../tables/capture/outbox.ts';
+import { countOutbox } from '../../tables/capture/outbox.ts';
 import { runPlan } from '../../tables/capture/steps.ts';
 import { startOperation } from '../../db/destination/dead-letters/commands.ts';
 import { createPool, rowsOf, withClient } from '../../db/pool.ts';
@@ -299,13 +299,6 @@ test('SQL schedules and cancels messages, and the books count only the messages'
     ]),
   );
   expect(await rowOf(kept)).toMatchObject({ state: 'waiting' });
-
-  // The outbox of release 1.2.0 lacks the columns.
-  await source.query('alter table ingestion.outbox drop send_at, drop cancels');
-  expect(await readOutbox(source, { limit: 1, last: '0' })).toEqual([]);
-  const [sent] = await rowsOf<{ id: string }>(source, `select ingestion.send('reminder', '{"text": "sql"}') as id`);
-  await reaches(sent?.id ?? '', { state: 'stored' });
-  await eventually(async () => expect(await countOutbox(source, 'app')).toEqual({ rows: 3, unpublished: 0 }));
 });
 
 test('a command that no consumer answers is reported as still queued', async () => {

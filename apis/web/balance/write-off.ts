@@ -5,11 +5,11 @@ import { createPool, hasRow, inTransaction, type Pool } from '../../../db/pool.t
 import type { ConfiguredSource } from '../../../messages/source-table.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { requireMigrated } from '../../../tables/capture/migrations/old-form.ts';
 import { receivedBalanceOf } from './received.ts';
 
-/** `to_jsonb` tolerates a missing column. Release 1.2.0 had no `source`. */
 const SUBTRACT_SENT = `
-  update ingestion.outbox_sent s set messages = messages - $2 where coalesce(to_jsonb(s) ->> 'source', $1) = $1 and messages >= $2`;
+  update ingestion.outbox_sent set messages = messages - $2 where coalesce(source, $1) = $1 and messages >= $2`;
 
 export async function writeOff(
   source: string,
@@ -38,7 +38,10 @@ export async function writeOff(
       `${source} has received no messages, and is not a source with a url in the config. The command balance lists the sources`,
     );
   const database = createPool(url, { name: 'recovery', logger, max: 1 });
-  if (!(await hasRow(database, SUBTRACT_SENT, [source, difference]).finally(() => database.end())))
+  const isSubtracted = await requireMigrated(database)
+    .then(() => hasRow(database, SUBTRACT_SENT, [source, difference]))
+    .finally(() => database.end());
+  if (!isSubtracted)
     throw new ConfigurationError(
       `Nothing was changed, because ${source} has sent fewer messages through its outbox, or another source has taken that over. To repair rows of tables, run verify --repair`,
     );

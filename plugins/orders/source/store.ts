@@ -2,6 +2,8 @@ import { fileURLToPath } from 'node:url';
 import type pg from 'pg';
 import type { Logger } from '../../../runtime/logger.ts';
 import { planTables } from '../../../tables/capture/attach.ts';
+import { adviseMigration } from '../../../tables/capture/migrations/old-form.ts';
+import { planMigration } from '../../../tables/capture/migrations/plan.ts';
 import { changesOf } from '../../../tables/capture/table.ts';
 import { findFiles, listRun, requireFormat, runSteps, type Step, type Store } from '../../../db/migrate.ts';
 import { rowsOf } from '../../../db/pool.ts';
@@ -23,6 +25,7 @@ export const SOURCE_STORE: Store = {
     const files = await findFiles(client, { folder: MIGRATIONS, schema: 'public' }, await listRun(client, 'public'));
     const steps = files.map((file) => (file.name === ATTACHES ? [attachingOrders(client), file] : [file]));
     if (files.some(({ name }) => name === ATTACHES)) return steps;
+    if ((await adviseMigration(client)) !== undefined) return [[migratingLists(client)], ...steps];
     const updates = (await planOrders(client)).map(({ subject, sql }) => [
       { name: `update of what lists changed orders (${subject})`, run: () => client.query(sql) },
     ]);
@@ -36,6 +39,14 @@ export async function migrateSource(url: string, logger: Logger, migrates = true
 
 const planOrders = async (client: pg.Client) => planTables(client, [await describeOrders(client)]);
 
+const migratingLists = (client: pg.Client): Step => ({
+  name: 'migration of schema ingestion',
+  run: async () => {
+    for (const { sql } of await planMigration(client)) await client.query(sql);
+    for (const { sql } of await planOrders(client)) await client.query(sql);
+  },
+});
+
 const attachingOrders = (client: pg.Client): Step => ({
   name: 'triggers that list changed orders',
   grant: `create schema ingestion authorization ${client.user ?? ''}`,
@@ -46,7 +57,7 @@ const attachingOrders = (client: pg.Client): Step => ({
     await client.query(`select set_config('lock_timeout', $1, true)`, [settings?.lock_timeout]);
     const table = await describeOrders(client);
     const changes = changesOf(table);
-    // Earlier releases published in transaction order using a cursor. Add the rows past that cursor to the change list.
+    // Until this migration, rows are published in transaction order, up to `publish_position`. Add the later ones to the change list.
     await client.query(`
       insert into ${changes} (k1, k2, rows)
       select o.id, o.created_at, 1 from orders o, publish_position p where (o.xid, o.id) > (p.xid, p.id)`);

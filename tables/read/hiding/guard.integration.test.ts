@@ -2,6 +2,7 @@ import { pino } from 'pino';
 import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { planAttach, planHandover } from '../../capture/attach.ts';
+import { planMigration } from '../../capture/migrations/plan.ts';
 import { readRows, TableChangedError } from '../../capture/pages.ts';
 import { createSourcePool } from '../../capture/pool.ts';
 import { runPlan } from '../../capture/steps.ts';
@@ -205,7 +206,11 @@ test.for([
     'a restore has assigned other numbers',
     String.raw`update ingestion.inventories set inventory = regexp_replace(inventory::text, '("(id|number|epoch)": "?|"ancestors": \[(?=\d))', '\11', 'g')::jsonb`,
   ],
-  ['release 1.3.0 has published the tables', 'drop table ingestion.inventories'],
+  [
+    'the inventory is migrated from what release 1.3.0 has recorded',
+    `delete from ingestion.inventories;
+     create table ingestion.hidden_tables (source text, id oid, name text, pattern text, columns text[])`,
+  ],
 ] as const)('hidden data stays hidden if %s', async ([, change]) => {
   const cases = only('reused', 'swapped', 'reused_map', 'computed', 'backup', 'widened');
   const { open, migrate, sql } = await createCases(cases);
@@ -214,6 +219,7 @@ test.for([
     await pool.query('update ingestion.attached_tables set definition = $2 where name = $1', [shape.name, definition]);
   await sql(change);
   await migrate();
+  await withClient(pool, async (client) => runPlan(client, await planMigration(client)));
   await expectOutcomes(await open(), cases);
   await expectOutcomes(await open(), cases);
 });

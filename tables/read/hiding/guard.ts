@@ -9,7 +9,6 @@ import {
   readCatalog,
   readInventories,
   readPublishedNames,
-  readReleasedInventory,
   readStartedTables,
 } from '../../capture/inventory.ts';
 import { comparedKey, type Page, TableChangedError } from '../../capture/pages.ts';
@@ -53,7 +52,7 @@ interface Guarding extends ConfiguredTables {
 
 /** A running source's unpersisted state. */
 interface Memory {
-  /** In-memory fallback, used only if the database has no inventory table. */
+  /** The inventory, until the database is attached and can store it. */
   inventory?: Inventory | undefined;
   copies: { id: number; to: number; from: string }[];
   firstValues: FirstValues[];
@@ -79,8 +78,8 @@ async function createGuard(client: Database, config: Guarding): Promise<Guard> {
   const memory = memories.get(client) ?? { copies: [], firstValues: [] };
   if (claims) memories.set(client, memory);
   const { canKeep, own, attached } = await readInventories(client, system);
-  const catalog = await readCatalog(client, own ?? memory.inventory);
-  const previous = own ?? memory.inventory ?? (await readReleasedInventory(client, system, catalog));
+  const previous = own ?? memory.inventory;
+  const catalog = await readCatalog(client, previous);
   const rules = createRules(config, catalog);
   const before = previous ??
     attached ?? { ...catalog, tables: catalog.tables.map(({ id, name }) => ({ id, name, columns: [] })) };

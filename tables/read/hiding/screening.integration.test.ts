@@ -66,7 +66,7 @@ test('secrets that are already published continue, and all others wait', async (
   await shop.attach('users', 'indexed', 'hidden', 'later');
   const running = { users: copy(), indexed: search, 'tok*': copy() };
   await shop.publish({ ...running, hidden: copy({ except: ['password'] }) }, { newSecrets: 'publish' });
-  // Release 1.8.0 published secrets by default, and its inventory has no such field.
+  // A stored inventory may lack the field.
   await shop.sql(`
     update ingestion.inventories set inventory = inventory - 'isScreened';
     alter table users add password_v2 text default 'SECRET-added';

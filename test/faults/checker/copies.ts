@@ -139,14 +139,9 @@ async function readTables(
 }
 
 async function readAttachment(source: Snapshot, table: string, kind = table.replace(/^public\./, '')) {
-  // A database that release 1.2.0 has attached may lack the columns `key` and `targets`. Its tables have primary keys and one kind.
   const [found] = await source.query<{ namespace: string; changes: string; key: string[]; targets: Target[] | null }>(`
-    select a.namespace, list.oid::regclass::text as changes, to_jsonb(a) -> 'targets' as targets,
-           coalesce((select array_agg(quote_ident(name) order by place)
-                       from jsonb_array_elements_text(nullif(to_jsonb(a) -> 'key', 'null')) with ordinality as k (name, place)),
-                    array(select quote_ident(attname)
-                            from pg_constraint, unnest(conkey) with ordinality as k (attnum, place) join pg_attribute using (attnum)
-                           where conrelid = t.oid and attrelid = t.oid and contype = 'p' order by place)) as key
+    select a.namespace, list.oid::regclass::text as changes, a.targets,
+           array(select quote_ident(name) from unnest(a.key) with ordinality as k (name, place) order by place) as key
       from pg_class t join ingestion.attached_tables a on a.name = format('%s.%I', t.relnamespace::regnamespace, t.relname)
            join pg_trigger on tgrelid = t.oid and tgname ~ '^ingestion_insert' join pg_proc p on p.oid = tgfoid
            join pg_class list on list.relnamespace = p.pronamespace and list.relname = regexp_replace(proname, '^note_new_', 'changes_')
