@@ -21,7 +21,7 @@ test.each<[string, string[], Changes]>([
   });
 });
 
-test('the triggers of an earlier release are a warning that includes the remedy', () => {
+test('outdated functions in a source are a warning that includes the remedy', () => {
   expect(overviewWith({ answer: { outdated: 'Run attach' } }).problems).toMatchObject([
     { code: 'source_outdated', text: 'Source crm needs an update. Run attach' },
   ]);
