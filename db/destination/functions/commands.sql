@@ -3,7 +3,7 @@
 
 -- Whether a message is another program's letter that we have sent back in its current cycle. It still waits while we watch it, but a cancel
 -- could not stop it. The sender locks the message to record a send before it publishes, so the answer holds while the caller has that lock.
--- The sends of releases up to 1.7.0 are only in `sent_letters`.
+-- A send may be listed only in `sent_letters`.
 create or replace function ingestion.is_sent_letter(m ingestion.messages) returns boolean language plpgsql as $$
 begin
   if m.state not in ('waiting', 'stored') or m.cycle = 0 then return false; end if;

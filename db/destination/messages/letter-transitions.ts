@@ -160,7 +160,7 @@ export interface RestoredError extends Identified {
   diedAt: number | undefined;
 }
 
-/** Leaves only the error of its service in a letter to which a release up to 1.7.0 has added its own words. */
+/** For the migration of letters: leaves only the service's error in a text that also has words of ours. */
 export const restoreError: Transition<RestoredError> = {
   from: ['dead', 'discarded'],
   input: {
@@ -182,7 +182,7 @@ export const restoreError: Transition<RestoredError> = {
   notifies: false,
 };
 
-/** Completes a letter that an older release has stored. */
+/** For the migration of letters: adds where and how a letter died. */
 export const noteDeath: Transition<Pick<Message, 'messageId'> & Pick<Dead, 'foreign'>> = {
   from: ['dead', 'discarded'],
   input: DIED,
