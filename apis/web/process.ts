@@ -260,7 +260,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const showsFailures = login.reading !== 'login';
     const audience = {
       ...shared,
-      parts: await webPartsOf(kinds),
+      attemptFields: (await webPartsOf(kinds)).flatMap(({ attemptFields }) => attemptFields ?? []),
       showsFailures,
       hasLaxConsumer: masking.hasLaxConsumer,
       isIdle,

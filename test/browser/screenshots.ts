@@ -5,11 +5,11 @@ import { openPage, startBrowser } from './browser.ts';
 
 /**
  * `make screenshots` takes screenshots of the pages in use and saves them to docs/screenshots. It needs a running system with
- * some activity: run `make start_with_logs`, then `make sample` just before this. STOREFRONT_URL selects another storefront.
+ * some activity: run `make start_with_logs`, then `make sample` just before this. INGESTION_URL selects another storefront.
  * The screenshots of a project without orders come from kind.browser.test.ts.
  */
 const FOLDER = fileURLToPath(new URL('../../docs/screenshots', import.meta.url));
-const url = process.env.STOREFRONT_URL ?? 'http://127.0.0.1:8000';
+const url = process.env.INGESTION_URL ?? 'http://127.0.0.1:8000';
 
 const answers = await fetch(`${url}/health/ready`).then(
   ({ ok }) => ok,

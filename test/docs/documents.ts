@@ -20,18 +20,15 @@ const markdownIn = (folder: string, recursive: boolean): string[] =>
 
 /** All Markdown files, starting with those in the root folder. */
 export const documents: Document[] = [
-  ...['', 'contributing', 'demo', 'bench', 'examples/rabbitmq-tour'].flatMap((at) =>
-    markdownIn(at, false),
-  ),
+  ...['', 'contributing', 'demo', 'bench', 'examples/rabbitmq-tour'].flatMap((at) => markdownIn(at, false)),
   ...markdownIn('docs', true),
 ].map((path) => ({ path, text: read(path) }));
 
 export const isForUsers = (path: string): boolean => path === 'README.md' || path.startsWith('docs/');
 export const isGenerated = ({ text }: Document): boolean => text.startsWith('<!-- Generated ');
 
-/** These pages describe the demonstration, or explain the names of earlier releases. */
-export const ABOUT_ORDERS =
-  /^((demo|bench|docs\/orders|docs\/reference)\/.*|docs\/upgrading\.md|CHANGELOG\.md)$/;
+/** These pages describe the demonstration, or names that are gone. */
+export const ABOUT_ORDERS = /^((demo|bench|docs\/orders|docs\/reference)\/.*|docs\/upgrading\.md|CHANGELOG\.md)$/;
 
 export function documentAt(path: string): Document {
   const found = documents.find((document) => document.path === path);

@@ -14,7 +14,6 @@ import type { Logger } from '../../../runtime/logger.ts';
 import { isProgrammingError, logFailure } from '../../../runtime/programming-errors.ts';
 import type { Task } from '../../../runtime/tasks.ts';
 import type { WebMetrics } from '../metrics.ts';
-import type { WebPart } from '../plugin.ts';
 import type { QueueDepths } from '../queue-depths.ts';
 import type { AttemptEvent } from '../schemas.ts';
 import { type Feed, shortened } from './feed.ts';
@@ -25,7 +24,8 @@ const MESSAGES_AT_ONCE = 4;
 export interface Audience {
   onAttempts: () => void;
   kinds: Kinds;
-  parts: readonly WebPart[];
+  /** Each function returns the fields that a plugin adds to an attempt. */
+  attemptFields: readonly ((record: AttemptRecord) => object)[];
   feed: Feed;
   /** If false, failed attempts are counted but not listed, so that their errors are not exposed on a feed that needs no login. */
   showsFailures: boolean;
@@ -148,7 +148,7 @@ export const sourceOf = (record: AttemptRecord): string => claimedSource(record)
 
 function attemptEventOf(
   record: AttemptRecord & Pick<AttemptEvent, 'outcome'>,
-  { kinds, parts }: Audience,
+  { kinds, attemptFields }: Audience,
 ): AttemptEvent {
   const { processing, outcome, error } = record;
   const limit = record.max_attempts ?? kinds.get(record.kind ?? '')?.retries?.attempts;
@@ -168,7 +168,7 @@ function attemptEventOf(
     next_attempt_at: record.next_attempt_at ?? null,
     ...stepRecordOf(record),
   };
-  for (const { attemptFields } of parts) Object.assign(event, attemptFields?.(record));
+  for (const fieldsOf of attemptFields) Object.assign(event, fieldsOf(record));
   return event;
 }
 
