@@ -74,7 +74,7 @@ test('orders and products are found by page, word, number and ID, and names are 
     '/v0/orders?search=',
     `/v0/orders?search=${'x'.repeat(257)}`,
     '/v0/orders?unknown=1',
-    '/v0/orders/not-an-id',
+    '/v0/messages/not-an-id',
     '/v0/products?after=-1.x',
     '/v0/products?limit=-1',
   ]) {
