@@ -31,7 +31,7 @@ export async function askAboutOrders(storefront: OurServer, endput: string, coun
     ['orders, by product key', (n) => `/orders?product=${products[n % products.length]?.key ?? ''}`],
     ['orders, search for one product', (n) => `/orders?search=product%20${product(n)}`],
     ['orders, search for a word in every product name', () => '/orders?search=product'],
-    ['one order', (n) => `/orders/${some[n % some.length]?.id ?? ''}`],
+    ['one order', (n) => `/messages/${some[n % some.length]?.id ?? ''}`],
     ['products, best sellers', () => '/products'],
     ['products, search for one product', (n) => `/products?search=product%20${product(n)}`],
     ['products, search for a word in every name', () => '/products?search=product'],

@@ -66,7 +66,7 @@ test('the API, the feed, the logs and the attempt log never show a hidden field,
     expect(await ask('/v0/blocked-groups')).toMatchObject({ groups: [{ group: '[hidden]', waiting: 1 }] }),
   );
   const lists = ['dead-letters', 'dead-letters/groups', `blocked-groups/${id}/messages`, 'messages?q=for', 'overview'];
-  for (const path of [...lists, `messages/${id}`, `orders/${id}`, `dead-letters/${id}/body`]) await ask(`/v0/${path}`);
+  for (const path of [...lists, `messages/${id}`, `dead-letters/${id}/body`]) await ask(`/v0/${path}`);
 
   const { body, cycle } = await ask<{ body: { text: string }; cycle: number }>(`/v0/dead-letters/${id}`);
   await ask(`/v0/dead-letters/${id}/edit`, {
