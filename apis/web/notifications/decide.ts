@@ -1,5 +1,4 @@
 // Decides which notifications to send, by comparing the current problems with a channel's tracked state.
-import { RELEASED_TYPES } from '../../../db/destination/notifications/outbox.ts';
 import type { Absence } from '../status/rule.ts';
 import type { StoredProblem } from './select.ts';
 
@@ -86,10 +85,9 @@ export function decide(
   const all = [...after.values()];
   for (const type of new Set(all.map(({ problem }) => problem.type))) {
     const ofType = all.filter(({ problem }) => problem.type === type);
-    // Combine problems of one type into a single notification, since a stopped consumer affects all lanes at once. Problem types that
-    // existed in release 1.3.0 stay separate, because their recipients expect one notification per problem.
+    // Combine problems of one type into a single notification, since a stopped consumer affects all lanes at once.
     const merge = (groups: Tracked[][]) =>
-      groups.length < 2 || RELEASED_TYPES.includes(type) ? groups : [groups.flat()];
+      groups.length < 2 || NEVER_COMBINED.includes(type) ? groups : [groups.flat()];
     for (const group of merge(groupsToOpen(ofType, present, now, timing))) {
       notifications.push(notificationOf(type, 'open', group));
       for (const one of group) after.set(one.problem.key, { ...one, isOpen: true, reportedAt: now, pending: null });
@@ -101,6 +99,18 @@ export function decide(
   }
   return { after, notifications };
 }
+
+/** The recipients of these types get one notification for each problem. */
+const NEVER_COMBINED: readonly StoredProblem['type'][] = [
+  'dead_letters',
+  'lane_held',
+  'groups_blocked',
+  'table_stopped',
+  'column_waiting',
+  'schema_added',
+  'source_unavailable',
+  'differences',
+];
 
 const sizeOf = (problem: StoredProblem): number => (problem.type === 'dead_letters' ? problem.count : 1);
 

@@ -18,7 +18,6 @@ import { currentName } from '../by-kind.ts';
 import { explainLetters } from '../dead-letters/explain.ts';
 import type { Masking } from '../masking.ts';
 import type { WebMetrics } from '../metrics.ts';
-import { RULES } from '../status/problems.ts';
 import type { Counted } from './counted.ts';
 import type { Notification } from './decide.ts';
 import { post, POST_TIMEOUT, type Posted } from './post.ts';
@@ -51,7 +50,7 @@ const MAX_REJECTIONS = 8;
 /** Posts the oldest pending notification, if any, unless the channel is throttled. Rejects on database errors. */
 export async function deliverNext(context: DeliveryContext, channel: ConfiguredChannel): Promise<void> {
   const { pool, logger, stop } = context;
-  const leased = await leaseNotification<Notification>(pool, channel.name, LEASE, Object.keys(RULES));
+  const leased = await leaseNotification<Notification>(pool, channel.name, LEASE);
   if (!leased) return;
   // If the details (such as an example dead letter) take too long to load, send the notification without them.
   const loaded = await inTime(load(context, channel, leased.content), DETAILS_TIMEOUT);

@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -173,7 +174,7 @@ test('a notification outlasts a crash, a 429 and a redirect with the same ID, an
   );
   await die(pool, 1);
   await check('webhook');
-  const crashed = await leaseNotification(pool, 'webhook', 3_600_000, ['dead_letters']);
+  const crashed = await leaseNotification(pool, 'webhook', 3_600_000);
   await deliver();
   expect(requests).toEqual([]);
 
@@ -236,7 +237,7 @@ test('text from a message cannot mention anyone or become a link in Slack, and i
 test.each([
   ['Failed query: select $1\nparams: Re: Ada\nCaused by: denied', 'Failed query: select\nCaused by: denied'],
   [`update t set a = 'Ada' - denied\n - detail: Failing row contains (7, Ada).`, 'Failed query: update t: denied'],
-])('an error that 1.6.0 has stored leaves without the values of its statement: %#', async (stored, error) => {
+])('a stored error leaves without the values of its statement: %#', async (stored, error) => {
   const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET, quotes: true }));
   await die(pool, 1, { error: stored });
   await check('webhook');
@@ -275,15 +276,17 @@ test.each([
   },
 );
 
-test('release 1.3.0 only sees the types that it knows, and all types are delivered in order', async () => {
+test('the migration joins the two names of a channel, and keeps the order and the open problems', async () => {
   const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET }));
   const broker: StoredProblem = { type: 'broker_unavailable', key: 'broker_unavailable', kinds: [] };
   const held: StoredProblem = { type: 'lane_held', key: 'lane_held:mail', kinds: [], lane: 'mail' };
   for (const problems of [[broker], [broker, held], [broker, held]]) await check('webhook', undefined, problems);
-  // That release selects its rows by the name of the channel.
-  const seenIn = (table: string) => rowsOf(pool, `select * from ingestion.${table} where channel = 'webhook'`);
-  expect(await seenIn('notified_troubles')).toMatchObject([{ key: held.key, state: { trouble: held, isOpen: true } }]);
-  expect(await seenIn('notifications')).toMatchObject([{ content: { troubles: [held] } }]);
+  await pool.query(`
+    insert into ingestion.notification_channels values ('webhook/2');
+    update ingestion.notifications set channel = 'webhook/2' where content ->> 'type' = 'broker_unavailable';
+    update ingestion.notified_troubles set channel = 'webhook/2' where key = 'broker_unavailable';
+    update ingestion.notified_troubles set state = state - 'problem' || jsonb_build_object('trouble', state -> 'problem')`);
+  await pool.query(await readFile('db/destination/migrations/0113_one_channel.sql', 'utf8'));
 
   await check('webhook', undefined, [held]);
   for (const waiting of [3, 2, 1]) {
@@ -296,13 +299,4 @@ test('release 1.3.0 only sees the types that it knows, and all types are deliver
     'lane_held.open',
     'broker_unavailable.over',
   ]);
-});
-
-test('a problem of a later release is neither resolved nor delivered', async () => {
-  const { requests, deliver } = await receive(slack);
-  await check('slack', undefined, [{ type: 'disk_full' as 'late', key: 'disk_full', kinds: [] }]);
-  await check('slack');
-  await deliver();
-  expect(requests).toEqual([]);
-  expect(await takeOutbox()).toMatchObject([{ type: 'disk_full', status: 'open' }]);
 });

@@ -13,7 +13,6 @@ import { inTransaction, type Pool } from '../../../db/pool.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { byKind, sumOf } from '../by-kind.ts';
 import { decide, OTHER_CAUSES, type Timing, type Tracked } from './decide.ts';
-import { RULES } from '../status/problems.ts';
 import type { Absence } from '../status/rule.ts';
 import { namesWanted, readScope } from './scope.ts';
 import type { HealthCheck, StoredProblem } from './select.ts';
@@ -31,7 +30,7 @@ export const planNotifications = (
   { interval, ...timing }: Timing & { interval: number },
 ): Promise<void> =>
   inTransaction(pool, async (client) => {
-    const check = await beginCheck(client, channel.name, interval, Object.keys(RULES));
+    const check = await beginCheck(client, channel.name, interval);
     if (!check) return;
     if (check.waiting >= MAX_WAITING) return endCheck(client, channel.name, {});
 
@@ -45,8 +44,7 @@ export const planNotifications = (
       if (problem.type === 'dead_letters') return 'over';
       return narrow(problem) ? health.absenceOf(problem) : 'unwatched';
     };
-    // Skip unknown problem types, which come from a newer release running alongside this one.
-    const states = (await readTracked<Tracked>(client, channel.name)).filter(({ problem }) => problem.type in RULES);
+    const states = await readTracked<Tracked>(client, channel.name);
     const before = new Map(states.map((state) => [state.problem.key, state]));
     const tracked = states.flatMap(({ problem }) => (problem.type === 'dead_letters' ? (problem.cause_key ?? []) : []));
     const { counts, deathsUntil } = await countCauses(client, channel.name, { kinds: wanted, queues, tracked });

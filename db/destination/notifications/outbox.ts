@@ -2,17 +2,6 @@
 import type pg from 'pg';
 import { type Pool, rowsOf } from '../../pool.ts';
 
-/**
- * The only types that release 1.3.0 knows. That release would mark any other problem type as resolved and fail to deliver the notification.
- * Newer types are therefore stored under a second channel name, `EXTENSION`, which 1.3.0 never reads. Both names share one lease.
- */
-export const RELEASED_TYPES = [
-  ...['dead_letters', 'lane_held', 'groups_blocked', 'table_stopped'],
-  ...['column_waiting', 'schema_added', 'source_unavailable', 'differences'],
-];
-/** SQL for a second name for channel `$1`, which hides newer problem types from release 1.3.0. Configured names have no slash, so none collide. */
-export const EXTENSION = "$1 || '/2'";
-
 export interface Leased<Content> {
   channel: string;
   lease: string;
@@ -24,22 +13,21 @@ export interface Leased<Content> {
   rejections: number;
 }
 
-/** Leases the oldest notification matching `types` for `duration` ms. Resolves with undefined if nothing is ready to post. */
+/** Leases the oldest notification for `duration` ms. Resolves with undefined if nothing is ready to post. */
 export async function leaseNotification<Content>(
   pool: Pool,
   channel: string,
   duration: number,
-  types: readonly string[],
 ): Promise<Leased<Content> | undefined> {
   // Compare-and-swap on `lease`, so we cannot lease a notification that another process has just delivered.
   const [leased] = await rowsOf<Leased<Content>>(
     pool,
     `update ingestion.notification_channels c set lease = gen_random_uuid(), not_before = now() + $2 * interval '1 ms'
        from (select *, (select lease from ingestion.notification_channels where name = $1) as seen_lease
-               from ingestion.notifications where channel in ($1, ${EXTENSION}) and content ->> 'type' = any ($3) order by place limit 1) n
+               from ingestion.notifications where channel = $1 order by place limit 1) n
       where c.name = $1 and c.not_before <= now() and c.lease is not distinct from n.seen_lease
      returning c.name as channel, c.lease, c.failures, n.id, n.created_at as "createdAt", n.content, n.rejections`,
-    [channel, duration, types],
+    [channel, duration],
   );
   return leased;
 }
@@ -83,6 +71,6 @@ export const readChannels = (client: Pool | pg.ClientBase): Promise<ChannelState
   rowsOf(
     client,
     `select c.name, c.problem, count(n.id)::int as waiting, coalesce(date_part('epoch', now() - min(n.created_at)), 0) as oldest
-       from ingestion.notification_channels c left join ingestion.notifications n on split_part(n.channel, '/', 1) = c.name
-      where c.name not like '%/%' group by c.name`,
+       from ingestion.notification_channels c left join ingestion.notifications n on n.channel = c.name
+      group by c.name`,
   );

@@ -6,7 +6,6 @@ import { countByQueue, type LetterGroup } from '../dead-letters/dead-letters.ts'
 import { HAS_FATE } from '../dead-letters/fates.ts';
 import { totalsOfQueues } from '../dead-letters/queue-counts.ts';
 import { TOTALS_NOW } from '../totals.ts';
-import { EXTENSION, RELEASED_TYPES } from './outbox.ts';
 
 /** A channel is deleted once it has been missing from every web process's config for this long. */
 const ABANDONED_AFTER = '7 days';
@@ -15,43 +14,35 @@ interface Check {
   /** The database time, in epoch milliseconds. */
   now: number;
   isFirst: boolean;
-  /** The number of pending notifications, counting only types that this process can deliver. */
+  /** The number of pending notifications. */
   waiting: number;
 }
 
 /**
  * Starts a check for problems to report on a channel, holding a lock until the transaction ends. Resolves with undefined if another process has the
- * lock, or the last check was less than `interval` ms ago. Checks by release 1.3.0 do not count, because they skip newer problem types.
+ * lock, or the last check was less than `interval` ms ago.
  */
-export async function beginCheck(
-  client: PoolClient,
-  channel: string,
-  interval: number,
-  types: readonly string[],
-): Promise<Check | undefined> {
+export async function beginCheck(client: PoolClient, channel: string, interval: number): Promise<Check | undefined> {
   if (!(await takesLock(client, `order-ingestion notify ${channel}`))) return undefined;
   const [check] = await rowsOf<Check & { isDue: boolean }>(
     client,
     `select floor(date_part('epoch', clock_timestamp()) * 1000) as now, c.name is null as "isFirst",
-            (e.looked_at between clock_timestamp() - $2 * interval '1 ms' and clock_timestamp()) is not true as "isDue",
-            (select count(*)::int from ingestion.notifications where channel in ($1, e.name) and content ->> 'type' = any ($3)) as waiting
-       from (select) one left join ingestion.notification_channels c on c.name = $1
-       left join ingestion.notification_channels e on e.name = ${EXTENSION}`,
-    [channel, interval, types],
+            (c.looked_at between clock_timestamp() - $2 * interval '1 ms' and clock_timestamp()) is not true as "isDue",
+            (select count(*)::int from ingestion.notifications where channel = $1) as waiting
+       from (select) one left join ingestion.notification_channels c on c.name = $1`,
+    [channel, interval],
   );
   return check?.isDue ? check : undefined;
 }
 
-/** For backward compatibility, the `problem` field is stored as `trouble`. */
 export async function readTracked<State>(client: PoolClient, channel: string): Promise<State[]> {
-  const text = `select state - 'trouble' || jsonb_build_object('problem', state -> 'trouble') as state
-                  from ingestion.notified_troubles where channel in ($1, ${EXTENSION})`;
+  const text = 'select state from ingestion.notified_troubles where channel = $1';
   return (await rowsOf<{ state: State }>(client, text, [channel])).map(({ state }) => state);
 }
 
 interface CheckResult {
   deathsUntil?: string;
-  changed?: readonly { problem: { key: string; type: string } }[];
+  changed?: readonly { problem: { key: string } }[];
   removed?: readonly string[];
   notifications?: readonly object[];
 }
@@ -62,28 +53,26 @@ export async function endCheck(
   channel: string,
   { deathsUntil, changed = [], removed = [], notifications = [] }: CheckResult,
 ): Promise<void> {
-  const channelOf = (json: string) => `case when ${json} ->> 'type' = any ($6) then $1 else ${EXTENSION} end`;
-  const states = changed.map(({ problem, ...state }) => ({ ...state, trouble: problem }));
   await client.query(
     `with checked as (
-       insert into ingestion.notification_channels as c (name, deaths_until) values ($1, $2), (${EXTENSION}, null)
+       insert into ingestion.notification_channels as c (name, deaths_until) values ($1, $2)
        on conflict (name) do update set looked_at = now(), deaths_until = coalesce(excluded.deaths_until, c.deaths_until)
      ), changed as (
        insert into ingestion.notified_troubles
-       select ${channelOf("state -> 'trouble'")}, state -> 'trouble' ->> 'key', state from jsonb_array_elements($3) as t (state)
+       select $1, state -> 'problem' ->> 'key', state from jsonb_array_elements($3) as t (state)
        on conflict (channel, key) do update set state = excluded.state
      ), removed as (
-       delete from ingestion.notified_troubles where channel in ($1, ${EXTENSION}) and key = any ($4::text[])
+       delete from ingestion.notified_troubles where channel = $1 and key = any ($4::text[])
      )
      insert into ingestion.notifications (channel, content)
-     select ${channelOf('content')}, content from jsonb_array_elements($5) with ordinality as n (content, nth) order by nth`,
-    [channel, deathsUntil, JSON.stringify(states), removed, JSON.stringify(notifications), RELEASED_TYPES],
+     select $1, content from jsonb_array_elements($5) with ordinality as n (content, nth) order by nth`,
+    [channel, deathsUntil, JSON.stringify(changed), removed, JSON.stringify(notifications)],
   );
 }
 
 export async function deleteAbandonedChannels(pool: Pool, configured: readonly string[]): Promise<void> {
   await pool.query(
-    `delete from ingestion.notification_channels where split_part(name, '/', 1) <> all ($1::text[]) and looked_at < now() - interval '${ABANDONED_AFTER}'`,
+    `delete from ingestion.notification_channels where name <> all ($1::text[]) and looked_at < now() - interval '${ABANDONED_AFTER}'`,
     [configured],
   );
 }
