@@ -49,7 +49,7 @@ export type Totals = Static<typeof Totals>;
 export const AttemptEvent = named('AttemptEvent', {
   message_id: Type.String(),
   kind: Type.Optional(
-    Type.String({ description: 'The kind of message. Missing if a consumer before 1.3.0 ran the attempt.' }),
+    Type.String({ description: 'The kind of message. Missing if the record of the attempt lacks it.' }),
   ),
   cycle: Type.Integer({ description: 'Starts at 0 and goes up with each redrive.' }),
   attempt: Type.Integer({ description: 'Starts at 1.' }),

@@ -5,7 +5,7 @@ import { inColumns } from '../../runtime/columns.ts';
 import { labelOf, summaryOf } from '../../tables/verify/result.ts';
 import { createWebClient, EXIT } from './client.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
-import { judgeBalance, sendsBack } from '../../apis/web/balance/verdict.ts';
+import { sendsBack } from '../../apis/web/balance/verdict.ts';
 
 /** How long to wait for the system to go idle, in milliseconds. The web process only reports missing rows after 12 s of inactivity. */
 const QUIET_TIMEOUT = 30_000;
@@ -43,9 +43,9 @@ export async function askBalance(env: NodeJS.ProcessEnv, url?: string): Promise<
   }
 }
 
-/** Returns the verdict and the matching exit code. Servers on release 1.3.0 or earlier send no verdict, so fall back to computing it locally. */
-export function verdictOf(balance: Balance): { code: number; text: string } {
-  const { state, text } = balance.verdict ?? judgeBalance(balance);
+/** Returns the verdict and the matching exit code. */
+export function verdictOf({ verdict }: Pick<Balance, 'verdict'>): { code: number; text: string } {
+  const { state, text } = verdict;
   return { code: { ok: EXIT.ok, wrong: EXIT.wrong, in_progress: EXIT.inProgress, unknown: EXIT.failed }[state], text };
 }
 

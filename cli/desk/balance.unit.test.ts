@@ -1,7 +1,7 @@
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
-import type { Balance } from '../../apis/web/balance/schema.ts';
+import { type Counts, judgeBalance } from '../../apis/web/balance/verdict.ts';
 import { askBalance, verdictOf } from './balance.ts';
 import { EXIT } from './client.ts';
 
@@ -9,7 +9,7 @@ const source = {
   ...{ source: 'system_1', reachable: true, running: false, rows: 1200, unpublished: 0, in_flight: 0, stored: 1000 },
   ...{ dead: 150, discarded: 50, difference: 0 },
 };
-const balanced: Balance = {
+const balanced: Counts = {
   as_of: '2026-12-01T00:00:00.000Z',
   quiet: true,
   balanced: true,
@@ -17,9 +17,10 @@ const balanced: Balance = {
   unknown: { dead: 2, discarded: 1 },
   queues: { primary_queue: 0, in_hand: 0, dlq_queue: 152, retries: 0 },
 };
+const judged = { ...balanced, verdict: judgeBalance(balanced) };
 const open = { ...balanced, quiet: false, balanced: null, sources: [{ ...source, difference: null }] };
 
-test.each<[string, Balance, keyof typeof EXIT, RegExp]>([
+test.each<[string, Counts, keyof typeof EXIT, RegExp]>([
   ['balanced books', balanced, 'ok', /^Balanced/],
   [
     'a stopped table, although messages are in flight',
@@ -108,7 +109,7 @@ test.each<[string, Balance, keyof typeof EXIT, RegExp]>([
   ['no broker', { ...open, queues: { ...open.queues, primary_queue: null } }, 'inProgress', /cannot reach the broker/],
   ['a recent change', open, 'inProgress', /numbers are still changing/],
 ])('%s has its own exit code and message', (_, answer, code, text) => {
-  const verdict = verdictOf(answer);
+  const verdict = verdictOf({ verdict: judgeBalance(answer) });
   expect(verdict.code).toBe(EXIT[code]);
   expect(verdict.text).toMatch(text);
 });
@@ -116,7 +117,7 @@ test.each<[string, Balance, keyof typeof EXIT, RegExp]>([
 test('reads the balance from the given storefront and prints a table', async () => {
   const server = createServer((request, response) => {
     response.statusCode = request.url === '/v0/balance' ? 200 : 404;
-    response.end(JSON.stringify(balanced));
+    response.end(JSON.stringify(judged));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
@@ -148,7 +149,7 @@ test('logs in with the credentials in the environment if the storefront requires
         response.end(JSON.stringify(isRight ? { token: 'abc' } : { code: 'LOGIN_REFUSED' }));
       } else {
         response.statusCode = request.headers.authorization === 'Bearer abc' ? 200 : 401;
-        response.end(JSON.stringify(response.statusCode === 200 ? balanced : { code: 'NOT_LOGGED_IN' }));
+        response.end(JSON.stringify(response.statusCode === 200 ? judged : { code: 'NOT_LOGGED_IN' }));
       }
     });
   });

@@ -13,9 +13,3 @@ test('a dry run prints the candidates as flags that a shell accepts', async () =
   const { text } = await redrive({ dryRun: true }, 200, { count: 2, kinds: [], sources: [], causes: [], refusals });
   expect(text).toContain(`add --to billing or --to 'old; mail'\n`);
 });
-
-test('--to asks for an upgrade if the web process is of release 1.7.0', async () => {
-  const message = 'body: "to" is not known here, only selection, rate, canary, again, comment, dry_run';
-  const redriving = redrive({ all: true, to: 'billing' }, 400, { code: 'REQUEST_INVALID', message });
-  await expect(redriving).rejects.toThrow('too old for --to');
-});

@@ -194,11 +194,9 @@ function refusalIn(answer: Received, url: string, hasToken = false): WebError {
     return refused(
       `The web process at ${url} does not accept INGESTION_TOKEN: ${message}\nSet it to a valid token. ${create}`,
     );
-  const [, newer] = /"(to|where)" is not known here/.exec(message) ?? [];
-  if (newer) return refused(`The web process is too old for --${newer}, so nothing was changed. Upgrade it first.`);
   if (code === 'ROLE_REFUSED') return refused(`${message}\nSet INGESTION_TOKEN to a token with that role. ${create}`);
   if (code === 'NOT_FOUND')
-    return refused(`${message}\nCheck the path in ${url}, and that the web process is not older than this command.`);
+    return refused(`${message}\nCheck the path in ${url}, and that the web process has the version of this command.`);
   return refused(message || `The web process at ${url} responds with status ${status} (${code}).`);
 }
 

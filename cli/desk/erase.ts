@@ -58,13 +58,8 @@ export async function runErase(
         report.problems.push(`The log files were not cleaned: ${reasonOf(error)}. Repeat the command.`),
     );
   }
-  for (const { reason: why, message_ids: left } of erasure.incomplete ?? [])
+  for (const { reason: why, message_ids: left } of erasure.incomplete)
     report.problems.push(left.length > 0 ? `${why} Messages: ${listOf(left)}.` : why);
-  // Fallback for servers on release 1.3.0, which don't send `incomplete`.
-  if (!erasure.incomplete && deletions.length > 0)
-    report.problems.push(
-      `These deletions have not taken effect: ${listOf(deletions)}. Let them finish, and erase again.`,
-    );
   terminal.print(report, () => linesOf(report, terminal.width));
   if (report.problems.length > 0) return EXIT.inProgress;
   return messages.length > 0 || erasure.schedules ? EXIT.ok : EXIT.wrong;

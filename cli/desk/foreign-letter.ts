@@ -1,6 +1,6 @@
 // Shows another program's dead letter in RabbitMQ's words.
 import type { Static } from 'typebox';
-import { type DeathOrSend, deathsAndSendsOf } from '../../apis/web/dead-letters/deaths-and-sends.ts';
+import type { DeathOrSend } from '../../apis/web/dead-letters/deaths-and-sends.ts';
 import type { LetterContent, Preview } from '../../apis/web/dead-letters/letter-content.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
@@ -117,6 +117,5 @@ const EVENT_COLUMNS: Column<DeathOrSend>[] = [
   { title: 'why', of: ({ detail }) => detail, isText: true, isOptional: true },
 ];
 
-/** A web process of release 1.7.0 sends only the attempts. */
 export const deathsAndSends = (letter: LetterDetails, width: number): string[] =>
-  section('DEATHS AND SENDS', table(EVENT_COLUMNS, letter.deaths_and_sends ?? deathsAndSendsOf(letter), width));
+  section('DEATHS AND SENDS', table(EVENT_COLUMNS, letter.deaths_and_sends ?? [], width));

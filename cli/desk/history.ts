@@ -1,6 +1,5 @@
 // Compares a kind's last 24 hours with the day before, for `status --kind`.
 import type { Figures, History } from '../../apis/web/history.ts';
-import { WebError } from './client.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, duration } from './text.ts';
 
@@ -17,16 +16,10 @@ export const DAY_COLUMNS: Column<Day>[] = [
   { title: 'wait p50, p95', of: (day) => `${time(day.wait_p50_ms)}, ${time(day.wait_p95_ms)}` },
 ];
 
-/** The list is empty if the web process has no history, as in release 1.4.0. */
 export async function readDays({ web }: Terminal, kind: string): Promise<Day[]> {
-  try {
-    const history = await web.get<History>('/v0/history', { kind, period: 'hour' });
-    return [
-      { period: 'last 24 hours', ...history.last_24h },
-      { period: 'the day before', ...history.previous_24h },
-    ];
-  } catch (error) {
-    if (error instanceof WebError && error.status === 404) return [];
-    throw error;
-  }
+  const history = await web.get<History>('/v0/history', { kind, period: 'hour' });
+  return [
+    { period: 'last 24 hours', ...history.last_24h },
+    { period: 'the day before', ...history.previous_24h },
+  ];
 }

@@ -48,15 +48,14 @@ export async function findMessages(
       { title: 'changed', of: ({ changed_at: at }) => ago(at), isRight: true },
       { title: 'kind', of: (message) => message.kind },
       { title: 'state', of: stateOf },
-      { title: 'progress', of: ({ job }: Partial<FoundMessage>) => percentOf(job?.progress), isOptional: true },
+      { title: 'progress', of: ({ job }) => percentOf(job.progress), isOptional: true },
       { title: 'matched', of: ({ matched }) => matched, isOptional: true },
       { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
-      { title: 'error', of: ({ job }: Partial<FoundMessage>) => job?.error, isText: true, isOptional: true },
+      { title: 'error', of: ({ job }) => job.error, isText: true, isOptional: true },
     ],
   });
 }
 
-/** A web process of release 1.4.0 sends no `job`. */
 const stateOf = ({ job, state }: Pick<MessageDetails, 'job' | 'state'>): string =>
   state === 'deleted' && job?.state === 'stored' ? 'stored (row deleted)' : (job?.state ?? state);
 

@@ -16,21 +16,17 @@ import { DAY_COLUMNS, readDays } from './history.ts';
 /** How many causes, queues, blocked groups and schema additions to show, and how many recent operations to search for unfinished ones. */
 const MAX = { causes: 10, queues: 10, groups: 5, additions: 10, operations: 50 };
 
-/** A web process of release 1.4.0 lacks these fields. */
-type Newer = 'waiting' | 'waiting_is_exact' | 'running' | 'retrying' | 'in_waits';
-type ShownKind = Omit<KindOverview, Newer> & Partial<Pick<KindOverview, Newer>>;
-
-const waitingOf = ({ backlog, waiting = backlog, waiting_is_exact: isExact = true }: ShownKind): string =>
+const waitingOf = ({ waiting, waiting_is_exact: isExact }: KindOverview): string =>
   `${number(waiting)}${isExact ? '' : '+'}`;
 
-const kindColumns = (now: number, hasBroker: boolean): Column<ShownKind>[] => [
+const kindColumns = (now: number, hasBroker: boolean): Column<KindOverview>[] => [
   { title: 'kind', of: ({ kind }) => kind },
   { title: 'rate/s', of: ({ rate }) => rate && Number(rate.toFixed(rate < 10 ? 1 : 0)), isRight: true },
   { title: 'waiting', of: waitingOf, isRight: true },
   { title: 'in waits', of: ({ in_waits: count }) => count, isOptional: true },
   { title: 'oldest', of: ({ oldest_waiting_at: at }) => at && duration((now - Date.parse(at)) / 1_000), isRight: true },
   { title: 'running', of: ({ running }) => running, isOptional: true },
-  { title: 'retrying', of: ({ retries, retrying = retries }) => retrying },
+  { title: 'retrying', of: ({ retrying }) => retrying },
   { title: 'scheduled', of: ({ scheduled }) => scheduled, isOptional: true },
   { title: 'blocked', of: ({ blocked }) => blocked, isOptional: true },
   { title: hasBroker ? 'stored' : 'succeeded', of: ({ stored }) => stored },
@@ -108,7 +104,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   const operations = latest.rows.filter(isOpen);
   const problems = problemsIn(overview);
 
-  // Check the balance separately: it may be a few seconds fresher than the overview, and release 1.3.0 leaves it out of the overview.
+  // Check the balance separately, because it may be a few seconds fresher than the overview.
   const ofBalance = balance.code === EXIT.wrong ? 'wrong' : balance.code === EXIT.failed ? 'unknown' : 'ok';
   const ofProblems = problems.map(({ severity }) => (severity === 'unknown' ? 'unknown' : 'wrong'));
   const verdict = (['wrong', 'unknown'] as const).find((one) => one === ofBalance || ofProblems.includes(one)) ?? 'ok';

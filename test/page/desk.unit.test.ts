@@ -22,7 +22,7 @@ const KEY = '08d0382e-8681-58ff-a43e-12f9d167641c';
 describe('the filter of the desk', () => {
   test('can be written to the URL and read from it', () => {
     const filter = filterOfAddress(
-      `?state=discarded&source=system_1&reason=invalid_message&cause_key=${KEY}&product=mug%20%26&died_from=2026-01-01T00:00:00.000Z`,
+      `?state=discarded&source=system_1&reason=invalid_message&cause_key=${KEY}&search=mug%20%26&died_from=2026-01-01T00:00:00.000Z`,
     );
     expect(filter).toEqual({
       state: 'discarded',
@@ -79,7 +79,7 @@ describe('the balance', () => {
   });
 
   test('has nothing in flight if there are more orders than rows', () => {
-    const parts = partsOf({ ...source, in_flight: -2, difference: -2 });
+    const parts = partsOf({ ...source, verdict: 'unaccounted', in_flight: -2, difference: -2 });
     expect(parts.find(({ name }) => name === 'in_flight')).toEqual({ name: 'in_flight', count: 0 });
   });
 });

@@ -2,12 +2,12 @@ import { expect, test } from 'vitest';
 import { orderQuery } from '../../plugins/orders/pages/browser/live/orders.js';
 import { isMessageId, messageLink } from '../../apis/pages/browser/view/hash-link.js';
 
-test('a URL fragment identifies a message, also in the links of earlier releases', () => {
+test('a URL fragment identifies a message', () => {
   const id = '08d0382e-8681-58ff-a43e-12f9d167641c';
   expect(messageLink.named(messageLink.hashOf(id))).toBe(id);
   expect(messageLink.named(messageLink.hashOf('a/b#c d%'))).toBe('a/b#c d%');
-  expect(messageLink.named(`#order=${id}`)).toBe(id);
-  for (const other of ['', '#', '#products', '#order=', '#letter=1']) expect(messageLink.named(other)).toBeUndefined();
+  for (const other of ['', '#', '#products', '#message=', '#letter=1'])
+    expect(messageLink.named(other)).toBeUndefined();
 });
 
 test('a source with a number is a lookup, anything else a text search', () => {

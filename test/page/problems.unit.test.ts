@@ -270,11 +270,6 @@ test('a held group does not silence late messages, which may belong to other gro
   expect(notifiedOf({}, state).map(({ event }) => event)).toEqual(['groups_held.open', 'late.open']);
 });
 
-test('the terminal reports missing rows although a web process of release 1.3.0 adds no verdict', async () => {
-  const { code, text } = await status({}, { ...balanceWith({ missing: 3 }), verdict: undefined });
-  expect([code, text]).toEqual([1, expect.stringMatching(/3 rows are unaccounted for.*SOMETHING IS WRONG/s)]);
-});
-
 test('without a broker, the terminal counts what has succeeded, and shows the balance only if it is wrong', async () => {
   const right = await status({}, { ...balanceWith(), broker: false });
   expect(right.text).toMatch(/^KINDS\n.* succeeded /i);

@@ -103,7 +103,7 @@ interface SourceState {
 }
 
 async function readSourceState(answer: SourceAnswer, pool: Pool): Promise<SourceState> {
-  const { rows, unpublished, state, tables = [], stopped = [], dropped = [] } = answer;
+  const { rows, unpublished, state, tables, stopped, dropped = [] } = answer;
   const sent = sentBy(answer);
   const snapshots = tables.flatMap(({ table, walk }) =>
     walk && !stopped.some((one) => one.table === table) ? [{ table, ...walk }] : [],

@@ -254,15 +254,20 @@ test.each([
   const hasSettled = createStillness(() => (now += 60_000));
   const read = (id: number) => {
     const sources = new Map([['system_1', { rows: 10, unpublished: 2, running: false, changed: 1, run: { id } }]]);
-    return balanceOf(quietBooks({ sources }), hasSettled, NOW).verdict?.state;
+    return balanceOf(quietBooks({ sources }), hasSettled, NOW).verdict.state;
   };
   expect([read(1), read(run)]).toEqual(['in_progress', state]);
 });
 
 test('a queue that is a stream is a fault with a remedy, and no reason to try again later', () => {
   const counts = { received: 0, duplicates: 0, ignored: 0, waiting: 0, stored: 0, dead: 0, discarded: 0 };
+  const hazard = { verdict: 'refuse', text: 'queue log is a stream', remedy: 'Use a classic or quorum queue' } as const;
   const received: ReceivedSource[] = [
-    { source: 'queue:log', ...counts, queues: [{ name: 'log', state: 'unsupported', backlog: null }] },
+    {
+      source: 'queue:log',
+      ...counts,
+      queues: [{ name: 'log', state: 'unsupported', backlog: null, hazards: [hazard] }],
+    },
   ];
   const { code, text } = verdictOf(balanceOf(quietBooks({ received }), moving, NOW));
   expect([code, text]).toEqual([EXIT.wrong, expect.stringMatching(/log is a stream.*classic or quorum/)]);

@@ -144,7 +144,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     }
   }
 
-  async function startPasses(tables: NonNullable<SourceAnswer['tables']>): Promise<void> {
+  async function startPasses(tables: SourceAnswer['tables']): Promise<void> {
     const due = tables.flatMap(({ table, kind, last_walk: version, walk }) => {
       if (version === null || walk) return [];
       const known = cleanups.get(nameOf({ table, kind }));
@@ -185,7 +185,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
   /** Polls the source and starts any cleanup that is due. Resolves with the delay until the next poll, in milliseconds. */
   async function runRound(): Promise<number> {
     const began = performance.now();
-    const { tables = [], stopped = [], rabbitmq_prefix: theirs = '' } = await readSource(api);
+    const { tables, stopped, rabbitmq_prefix: theirs = '' } = await readSource(api);
     const rest = REST * (performance.now() - began);
     // Check that the source uses our RABBITMQ_PREFIX. It cannot check that itself, because it has no connection to the destination.
     if (theirs !== prefix) {

@@ -29,18 +29,14 @@ export const Balance = named('Balance', {
       description: 'Says in English what the database has lost. Missing if nothing, and after `recovery done`.',
     }),
   ),
-  verdict: Type.Optional(
-    Type.Object({
-      state: Type.Enum(['ok', 'wrong', 'in_progress', 'unknown']),
-      text: Type.String({ description: 'Explains the state in English, with remedies.' }),
-    }),
-  ),
+  verdict: Type.Object({
+    state: Type.Enum(['ok', 'wrong', 'in_progress', 'unknown']),
+    text: Type.String({ description: 'Explains the state in English, with remedies.' }),
+  }),
   sources: Type.Array(
     Type.Object({
       source: Type.String(),
-      verdict: Type.Optional(
-        Type.Enum(['balanced', 'moving', 'unchecked', 'away', 'changed', 'unaccounted', 'stopped', 'different']),
-      ),
+      verdict: Type.Enum(['balanced', 'moving', 'unchecked', 'away', 'changed', 'unaccounted', 'stopped', 'different']),
       has_api: Type.Optional(
         Type.Boolean({
           description:

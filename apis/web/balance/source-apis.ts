@@ -26,18 +26,16 @@ const SourceAnswer = Type.Object({
   rabbitmq_prefix: Type.Optional(Type.String()),
   outdated: Type.Optional(Type.String()),
   report: Type.Optional(ProcessReport),
-  /** Missing in releases before 1.3.0. */
-  stopped: Type.Optional(Type.Array(StoppedTable)),
+  stopped: Type.Array(StoppedTable),
   dropped: Type.Optional(Type.Array(Type.Object({ table: Type.String(), kinds: Type.Array(Type.String()) }))),
   added: Type.Optional(Type.Array(Addition)),
-  /** Missing in releases before 1.2.0. */
-  tables: Type.Optional(Type.Array(TableState)),
+  tables: Type.Array(TableState),
 });
 export type SourceAnswer = Static<typeof SourceAnswer>;
 
 /** Counts the messages that a source has published from its outbox, by subtracting each table's published rows from the source's total. */
 export const sentBy = ({ rows, unpublished, tables }: SourceAnswer): number =>
-  tables?.reduce((left, table) => left - (table.rows - table.unpublished), rows - unpublished) ?? 0;
+  tables.reduce((left, table) => left - (table.rows - table.unpublished), rows - unpublished);
 
 /** Fetches a source's state. Rejects if the request fails or the URL belongs to a different source. */
 export async function readSource(api: SourceApi): Promise<SourceAnswer> {

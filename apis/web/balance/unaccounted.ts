@@ -63,9 +63,8 @@ export function registerUnaccounted(
         );
       const answer = await readSource(api);
       const { tables } = answer;
-      // Use a plugin's row reader if the source publishes that plugin's kind. Sources older than 1.2.0 do not list their tables, but they
-      // predate attached tables, so they always need a plugin's reader.
-      const read = listings.find((one) => tables?.some(({ kind }) => kind === one.kind) ?? true)?.read ?? readRows;
+      // Use a plugin's row reader if the source publishes that plugin's kind.
+      const read = listings.find((one) => tables.some(({ kind }) => kind === one.kind))?.read ?? readRows;
       const found: SourcePage['rows'] = [];
       let after = query.after ?? null;
       let lookedAt = 0;
@@ -100,8 +99,7 @@ const SourceRows = Type.Object({
     Type.Object({
       ...{ message_id: Type.String(), published: Type.Boolean(), table: Type.String() },
       key: Type.Record(Type.String(), Type.String()),
-      /** Missing in releases before 1.3.0. */
-      kind: Type.Optional(Type.String()),
+      kind: Type.String(),
     }),
   ),
   next: Type.Union([Type.String(), Type.Null()]),

@@ -4,7 +4,9 @@ import { counted } from '../../../runtime/progress.ts';
 import { labelOf, unaccountedIn } from '../../../tables/verify/result.ts';
 import type { Balance } from './schema.ts';
 
-type Source = Balance['sources'][number];
+type Source = Omit<Balance['sources'][number], 'verdict'>;
+/** A balance before it is judged. */
+export type Counts = Omit<Balance, 'verdict' | 'sources'> & { sources: Source[] };
 
 export const waitsFor = ({ hazards }: { hazards?: Hazard[] }) => hazards?.find(({ verdict }) => verdict === 'wait');
 
@@ -12,17 +14,15 @@ export const waitsFor = ({ hazards }: { hazards?: Hazard[] }) => hazards?.find((
 export const sendsBack = ({ received }: Source): boolean => received?.queues.some((queue) => queue.sends_back) === true;
 
 const faultsOfQueues = ({ received }: Source) =>
-  (received?.queues ?? []).flatMap(({ name, state, hazards }) => {
+  (received?.queues ?? []).flatMap(({ name, state, hazards = [] }) => {
     if (state === 'missing') return `queue ${name} does not exist. Create it, or correct its name in the config.`;
-    if (state !== 'unsupported') return [];
-    // Web processes up to release 1.6.0 name no hazards, and only refuse streams.
-    const obstacle = hazards && obstacleIn(hazards);
-    return obstacle ? `${describeHazard(obstacle)}.` : `queue ${name} is a stream. Use a classic or quorum queue.`;
+    const obstacle = state === 'unsupported' && obstacleIn(hazards);
+    return obstacle ? `${describeHazard(obstacle)}.` : [];
   });
 const differingIn = ({ verified = [] }: Source) =>
   verified.flatMap((one) => (one.result && unaccountedIn(one.result) > 0 ? labelOf(one, verified) : []));
 
-export function judgeSource(source: Source): NonNullable<Source['verdict']> {
+export function judgeSource(source: Source): Balance['sources'][number]['verdict'] {
   const { received, difference } = source;
   if (received?.unaccounted) return 'unaccounted';
   if (source.stopped || faultsOfQueues(source).length > 0) return 'stopped';
@@ -33,13 +33,13 @@ export function judgeSource(source: Source): NonNullable<Source['verdict']> {
   return source.changed ? 'changed' : 'balanced';
 }
 
-type Verdict = NonNullable<Balance['verdict']>;
+type Verdict = Balance['verdict'];
 
 const countUnknownFates = (sources: readonly Source[]): number =>
   sources.reduce((sum, { received }) => sum + (received?.unknown_fates ?? 0), 0);
 
 /** A letter of unknown fate counts as dead, so it changes the text, but not the state. */
-export function judgeBalance(balance: Balance): Verdict {
+export function judgeBalance(balance: Counts): Verdict {
   const { state, text } = balance.lost === undefined ? judgeCounts(balance) : judgeLoss(balance, balance.lost);
   const letters = countUnknownFates(balance.sources);
   if (letters === 0) return { state, text };
@@ -47,7 +47,7 @@ export function judgeBalance(balance: Balance): Verdict {
   return { state, text: `${text}\n${warning}` };
 }
 
-function judgeLoss(balance: Balance, lost: string): Verdict {
+function judgeLoss(balance: Counts, lost: string): Verdict {
   const counts = judgeCounts(balance);
   const text =
     `NOT BALANCED: ${lost}.\nThese counts went back in time with the database, so they cannot show what is missing. ` +
@@ -55,7 +55,7 @@ function judgeLoss(balance: Balance, lost: string): Verdict {
   return { state: 'wrong', text: counts.state === 'wrong' ? `${text}\n${counts.text}` : text };
 }
 
-function judgeCounts({ balanced, quiet, sources, queues }: Balance): Verdict {
+function judgeCounts({ balanced, quiet, sources, queues }: Counts): Verdict {
   const inWaits = sources.reduce((sum, source) => sum + (source.in_waits ?? 0), 0);
   const ofWaits = inWaits > 0 ? `\nScheduled includes ${counted(inWaits, 'message')} in or behind a waiting step.` : '';
   if (balanced === true) {

@@ -61,10 +61,9 @@ export const Erasure = named('Erasure', {
   pending_deletions: Ids(
     'Changes and deletions of source rows, and their follow-ups, that may still have to remove data. Only their history was erased.',
   ),
-  incomplete: Type.Optional(
-    Type.Array(Type.Object({ reason: Type.String(), message_ids: Ids('The messages concerned, if they are known.') }), {
-      description: 'Why the erasure is not complete, and what to do. Missing in release 1.3.0.',
-    }),
+  incomplete: Type.Array(
+    Type.Object({ reason: Type.String(), message_ids: Ids('The messages concerned, if they are known.') }),
+    { description: 'Why the erasure is not complete, and what to do.' },
   ),
   unknown: Ids('IDs that the destination does not have. They are removed from the other stores all the same.'),
   follow_ups_left: Ids('Follow-ups that were not erased, because `follow_ups` was false.'),
@@ -219,7 +218,7 @@ async function readBacklogs({ lanes, queues }: ErasureServices): Promise<Map<str
 async function readOutboxes({ sourceApis }: ErasureServices): Promise<string[]> {
   const reasons = sourceApis.map(async (api) => {
     const answer = await readSource(api).catch(() => undefined);
-    const waiting = answer?.tables?.reduce((left, table) => left - table.unpublished, answer.unpublished) ?? 0;
+    const waiting = answer?.tables.reduce((left, table) => left - table.unpublished, answer.unpublished) ?? 0;
     if (answer && waiting < (answer.state === 'failed' ? 1 : BACKLOG_THAT_EXPLAINS)) return [];
     const why = answer ? 'has a backlog' : 'is unavailable';
     return `Source ${api.system} ${why}, so its outbox may have messages of the group. Erase again once it has caught up.`;

@@ -59,7 +59,15 @@ export function factsWith(changes: Changes = {}): Facts {
     ...{ waiting: 0, waiting_in_broker: 0, waiting_is_exact: true, running: 0, retrying: 0, replaced: 0, in_waits: 0 },
     ...changes.kind,
   };
-  const answer = { system: 'crm', state: 'idle', rows: 100, unpublished: 0, tables: [COUNTS], ...changes.answer };
+  const answer = {
+    system: 'crm',
+    state: 'idle',
+    rows: 100,
+    unpublished: 0,
+    tables: [COUNTS],
+    stopped: [],
+    ...changes.answer,
+  };
   const { answers = new Map([['crm', answer]]), verifications = verified({ missing: 1, dead: 1 }) } = changes;
   const tables = factsOfTables({ answers, verifications, known: [TABLE], states: [] }, kinds);
   const parts = {

@@ -88,7 +88,7 @@ export function overInLane({ lane }: Fields, { lanes }: Facts, isKnown: (state: 
 /** Decides whether a table's problem is resolved once it is no longer reported. An unreachable source or a stopped table may just hide it. */
 export function overInSource({ source = '', table }: Fields, { answers }: Facts): Absence {
   const answer = answers.get(source);
-  return answers.has(source) ? overIf(answer && !answer.stopped?.some((one) => one.table === table)) : 'unwatched';
+  return answers.has(source) ? overIf(answer && !answer.stopped.some((one) => one.table === table)) : 'unwatched';
 }
 
 export const ifAny = (count = 0, minimum = 1) => count >= minimum && { count };

@@ -35,11 +35,7 @@ export function factsOfTables(reads: TableReads, kinds: Kinds): TableFacts[] {
   return [...distinct].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, row]) => factsOf(row, reads, kinds));
 }
 
-function rowsOf(
-  source: string,
-  { tables = [], stopped = [], dropped = [] }: SourceAnswer,
-  known: readonly NamedTable[],
-): Row[] {
+function rowsOf(source: string, { tables, stopped, dropped = [] }: SourceAnswer, known: readonly NamedTable[]): Row[] {
   // A source does not report the kinds of a stopped table whose rows it cannot count. Take those kinds from the config.
   const uncounted = stopped.filter(({ table }) => !tables.some((one) => one.table === table));
   return [
@@ -55,8 +51,8 @@ function rowsOf(
 function factsOf({ source, table, kind: named }: Row, reads: TableReads, kinds: Kinds): TableFacts {
   const kind = named === null ? null : currentName(named, kinds);
   const answer = reads.answers.get(source);
-  const counts = answer?.tables?.find((one) => one.table === table && one.kind === named);
-  const stopped = answer?.stopped?.find((one) => one.table === table)?.reason;
+  const counts = answer?.tables.find((one) => one.table === table && one.kind === named);
+  const stopped = answer?.stopped.find((one) => one.table === table)?.reason;
   const snapshot = stopped === undefined ? counts?.walk : undefined;
   const working = counts ? (snapshot ? 'copying' : 'following') : answer ? 'dropped' : 'unknown';
   // Pending deletions are reported as a negative count.

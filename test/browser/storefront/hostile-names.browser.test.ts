@@ -56,7 +56,7 @@ describeStorefront((shop) => {
         expect([name, direction]).toEqual([name, name === HOSTILE[2] ? 'rtl' : 'ltr']);
       expect(directions).toHaveLength(HOSTILE.length);
       expect(await page.locator('main img, main script, main b, main i[class=""] b').count()).toBe(0);
-      await page.evaluate(`location.hash = '#order=${ID}'`);
+      await page.evaluate(`location.hash = '#message=${ID}'`);
       await page.locator('.message-title').waitFor();
       expect((await page.locator('.message-title').innerText()).length).toBe(10_000);
       await expectNothingOver(page, ['html', '#message-dialog .dialog-body', '#message-stream']);

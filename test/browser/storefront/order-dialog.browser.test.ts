@@ -10,7 +10,7 @@ describeStorefront((shop) => {
   test('opens an order from its URL, counts down, updates, and restores the focus', async () => {
     shop.fill();
     shop.answers.details.set(ID, waitingOrder());
-    const { page } = await shop.open({}, `/#order=${ID}`);
+    const { page } = await shop.open({}, `/#message=${ID}`);
     const dialog = page.getByRole('dialog');
     await dialog.getByText('Waiting for a retry').waitFor();
     await dialog.getByText(/^in (9|10) min\.$/).waitFor();
@@ -46,7 +46,7 @@ describeStorefront((shop) => {
       ID,
       waitingOrder({ history: 'unavailable', timeline: [{ ...bare, record: 'unavailable' as const }] }),
     );
-    const { page } = await shop.open({}, `/#order=${ID}`);
+    const { page } = await shop.open({}, `/#message=${ID}`);
     await page.getByText('The attempt log is unavailable, so the timeline is incomplete').waitFor();
     await page.getByText('The attempt log is unavailable.').waitFor();
     // The dialog polls.

@@ -34,7 +34,7 @@ describeStorefront((shop) => {
     await search.fill('c');
     await page.getByText('A busca falhou: querystring/search is too long').waitFor();
     shop.answers.failure = new ApiError(401, 'NOT_LOGGED_IN', 'This needs a login: POST /v0/login.');
-    await page.evaluate(`location.hash = 'order=${randomUUID()}'`);
+    await page.evaluate(`location.hash = 'message=${randomUUID()}'`);
     await page.getByText('Entre para ver esta mensagem.').waitFor();
     expect(await page.locator('body').innerText()).not.toContain('ECONNREFUSED');
     expect(errors()).toEqual([]);

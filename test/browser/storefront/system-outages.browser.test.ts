@@ -37,7 +37,7 @@ describeInChromium('during outages of a real system, the page', (chromium) => {
     const [letter] = await system.endput<{ message_id: string }>(
       "select message_id from messages where state = 'dead' limit 1",
     );
-    await page.evaluate(`location.hash = '#order=${letter?.message_id ?? ''}'`);
+    await page.evaluate(`location.hash = '#message=${letter?.message_id ?? ''}'`);
     await page.getByText('The attempt log is unavailable, so the timeline is incomplete').waitFor();
     await page.getByRole('dialog').getByText('Attempts exhausted').waitFor();
     await system.servers.attemptLog.start();

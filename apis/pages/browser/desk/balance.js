@@ -214,8 +214,7 @@ export function startBalance(page) {
 
   /** @param {SourceBalance} source */
   function sourceCard(source) {
-    // During an upgrade, the response may come from a 1.3.0 web process, which sends no verdict.
-    const { verdict = 'moving' } = source;
+    const { verdict } = source;
     const isOff = ['unaccounted', 'stopped', 'different'].includes(verdict);
     const { received, rows } = source;
     const isInDoubt = !isOff && received?.unknown_fates !== undefined;

@@ -48,9 +48,9 @@ const LISTS = ['where', 'queues', 'kinds'];
 
 /** Parses a filter from a query string, ignoring invalid values. @param {string} search */
 export function filterOfAddress(search) {
-  // Links from earlier releases use `product` or `title`. In the desk's URL, `q` searches messages in all states.
-  const given = [...new URLSearchParams(search.replace(/([?&])(?:search|title|product)=/, '$1q='))].filter(
-    ([name, value]) => FITS.get(name)?.(value),
+  // In the desk's URL, `q` searches messages in all states.
+  const given = [...new URLSearchParams(search.replace(/([?&])search=/, '$1q='))].filter(([name, value]) =>
+    FITS.get(name)?.(value),
   );
   const lists = LISTS.map((name) => /** @type {const} */ ([name, new URLSearchParams(search).getAll(name)]));
   return changeFilter({ state: 'dead' }, { ...Object.fromEntries(given), ...Object.fromEntries(lists) });

@@ -42,7 +42,7 @@ export function problemNote({ text: { count, known }, formats }, problem, now, k
     .duration(since ? Math.max(1000, Date.parse(now) - Date.parse(since)) : n * 1000)
     .replace(/\.$/, '');
   const template = known(`problem.${code}`, '');
-  // Fall back to the server's text, because a newer server may report a problem that has no translation here.
+  // A problem that has no translation is shown in the server's words.
   const said = foreignText(template ? count(`problem.${code}`, n, { name, detail, age }) : problem.text);
   const addsDetail = detail && template && !template.includes('{detail}');
   const reason = addsDetail ? html`<span lang="en">${foreignText(detail)}</span>` : nothing;

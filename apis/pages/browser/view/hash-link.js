@@ -1,14 +1,11 @@
-/** Builds and parses links such as `#message=08d0382e-...`. @param {string} kind @param {string} [alias] the legacy parameter name */
-const createHashLink = (kind, alias = kind) => ({
+/** Builds and parses links such as `#message=08d0382e-...`. @param {string} kind */
+const createHashLink = (kind) => ({
   /** Returns the ID in a fragment, or undefined. @param {string} hash */
-  named: (hash) => {
-    const given = new URLSearchParams(hash.slice(1));
-    return (given.get(kind) ?? given.get(alias)) || undefined;
-  },
+  named: (hash) => new URLSearchParams(hash.slice(1)).get(kind) || undefined,
   /** @param {string} id */
   hashOf: (id) => `#${new URLSearchParams({ [kind]: id })}`,
 });
-export const messageLink = createHashLink('message', 'order');
+export const messageLink = createHashLink('message');
 export const letterLink = createHashLink('letter');
 
 const MESSAGE_ID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i;
