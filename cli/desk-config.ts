@@ -42,7 +42,7 @@ const channelsIn = (env: NodeJS.ProcessEnv) => [
 ];
 
 /**
- * A desk that has already declared queues keeps them, because release 1.7.0 may still be running. MongoDB and Kafka get their
+ * A desk that has already declared queues keeps them, because they may hold its messages. MongoDB and Kafka get their
  * records through such queues. Rejects if the database is unavailable.
  */
 export async function needsOwnQueues(env: NodeJS.ProcessEnv): Promise<boolean> {

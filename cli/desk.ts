@@ -21,10 +21,11 @@ export const desk = withDeskFlags(new Command('desk'))
   .option('--queue <name>', 'gives back only the messages that we took from this queue')
   .option('--yes', 'gives them back without asking')
   .addOption(
-    new Option(
-      '--remove-queues',
-      'deletes the queues that a desk of release 1.7.0 has declared for itself, and exits',
-    ).conflicts(['take', 'vhost', 'giveBack']),
+    new Option('--remove-queues', 'deletes the queues that the desk has declared for itself, and exits').conflicts([
+      'take',
+      'vhost',
+      'giveBack',
+    ]),
   )
   .addOption(new Option('--json', 'prints the plan as JSON').conflicts(['take', 'giveBack', 'removeQueues']))
   .addOption(

@@ -135,7 +135,7 @@ async function openDestination(project?: Awaited<ReturnType<typeof openProject>>
   const settings = readConfiguration({ ...databaseSettings, ...destinationSettings, ...rabbitmqSettings }, env);
   const logger = createLogger('recovery', { LOG_LEVEL: 'error', LOG_FORMAT: 'auto' });
   (await import('../db/destination/address.ts')).requireAddress(env);
-  // A backup may be from an earlier release.
+  // A restored backup may lack migrations.
   await prepareDestination(settings.DESTINATION_DATABASE_URL, config.kinds, logger, settings.MIGRATE === 'on');
   return {
     pool: createPool(settings.DESTINATION_DATABASE_URL, { name: 'recovery', logger, max: 2 }),

@@ -15,7 +15,7 @@ export interface KindSummary {
   /** The options that all processes should agree on, each as JSON. */
   options: Record<string, string>;
   /** Set for a kind from `deadLettersOf`. */
-  checksHazards?: true;
+  sendsBack?: true;
 }
 
 export interface ConfigSummary {
@@ -73,7 +73,7 @@ export function summarize(kinds: Kinds, lanes: Lanes): Pick<ConfigSummary, 'kind
     };
     const texts = Object.entries(options).map(([option, value]) => [option, JSON.stringify(value)] as const);
     const summary = { name: kind.name, names: namesOf(kind), lane, options: Object.fromEntries(texts) };
-    return kind.checksHazards ? { ...summary, checksHazards: true as const } : summary;
+    return kind.sendsBack ? { ...summary, sendsBack: true as const } : summary;
   });
   const audit = auditRetentionOf(kinds);
   return { kinds: summaries.sort((a, b) => (a.name < b.name ? -1 : 1)), audit: audit === Infinity ? null : audit };
@@ -90,7 +90,7 @@ export const isRunning = ({ processes }: KnownConfig): boolean => processes.leng
 export function versionIn(config: ConfigSummary, kind: Pick<KindSummary, 'names'>): KindSummary | undefined {
   const bases = kind.names.flatMap((name) => splitKindName(name)?.base ?? []);
   return config.kinds.find(
-    ({ names, checksHazards }) => overlap(names, kind.names) || (checksHazards && overlap(names, bases)),
+    ({ names, sendsBack }) => overlap(names, kind.names) || (sendsBack && overlap(names, bases)),
   );
 }
 

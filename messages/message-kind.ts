@@ -130,8 +130,6 @@ export interface KindOptions extends PassedOptions {
   forwardsBytes?: true;
   /** @internal Set if the handler runs statements for other messages, too. The end of its own attempt must not drop those. */
   sharesStatements?: true;
-  /** @internal Set if the handler checks a queue before it sends to it. Web processes read this from a consumer's summary. */
-  checksHazards?: true;
   /** @internal Used to find the fields that the kind's schema declares as numbers. */
   schemaChecker?: Checker;
   /** @internal Set by `startForTest`, whose `send` stands in for every system that this kind waits for. */

@@ -64,8 +64,7 @@ export interface ForeignLetters extends LetterEditor {
 }
 
 /**
- * Takes a parsed body, and says where a redrive would send it, or why it would stay dead. `isGuess` is true unless the letter itself
- * names that queue. A brief check skips the permissions, because
+ * Takes a parsed body, and says where a redrive would send it, or why it would stay dead. A brief check skips the permissions, because
  * probing them leaves errors in the broker's log. `to` is the queue that an operator has chosen, and `candidates` are those that the
  * evidence leaves open. Rejects if a server is unavailable.
  */
@@ -73,8 +72,7 @@ export type RedriveChecker = (
   body: unknown,
   options: { isCanary?: boolean; isBrief?: boolean; to?: string | undefined },
 ) => Promise<
-  | { refusal: string; candidates?: string[] }
-  | { queue: string; consumers: number | null; hazards: Hazard[]; isGuess: boolean }
+  { refusal: string; candidates?: string[] } | { queue: string; consumers: number | null; hazards: Hazard[] }
 >;
 
 export interface QueueReport {

@@ -352,13 +352,11 @@ CREATE TABLE ingestion.operations (
   until timestamp with time zone NOT NULL DEFAULT clock_timestamp(), total integer NOT NULL,
   taken integer NOT NULL DEFAULT 0, after_died_at timestamp with time zone, after_message_id uuid,
   kinds text[] NOT NULL DEFAULT '{}'::text[], again boolean NOT NULL DEFAULT false, waits_for_queue text, to_queue text,
-  redirected integer NOT NULL DEFAULT 0,
   CONSTRAINT operations_pkey PRIMARY KEY (id),
   CONSTRAINT operations_act_check CHECK ((act = ANY (ARRAY['redrive'::text, 'edit'::text, 'discard'::text, 'restore'::text, 'rebuild'::text]))),
   CONSTRAINT operations_max_dead_share_check CHECK (((max_dead_share >= (0)::double precision) AND (max_dead_share <= (1)::double precision))),
   CONSTRAINT operations_rate_check CHECK ((rate > 0)),
-  CONSTRAINT operations_state_check CHECK ((state = ANY (ARRAY['running'::text, 'paused'::text, 'stopped'::text, 'cancelled'::text, 'done'::text]))),
-  CONSTRAINT redrive_to_needs_a_release_after_1_7_0 CHECK (((to_queue IS NULL) OR (redirected = taken)))
+  CONSTRAINT operations_state_check CHECK ((state = ANY (ARRAY['running'::text, 'paused'::text, 'stopped'::text, 'cancelled'::text, 'done'::text])))
 );
 CREATE INDEX operations_by_time ON ingestion.operations USING btree (ordered_at, id);
 CREATE INDEX operations_open ON ingestion.operations USING btree (ordered_at) WHERE (finished_at IS NULL);

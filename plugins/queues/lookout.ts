@@ -111,7 +111,7 @@ export function createLookout(
     const listed = !view.error && view.survey?.queues.get(realName(connection, queue.name))?.consumers;
     const isUnlisted = !reader && kind.sendsBack && listed && (counts?.consumers ?? 0) > listed.length;
     const all = [
-      // The sole reader of an ordered kind knows better whether the other consumer is one of an earlier release.
+      // The sole reader of an ordered kind checks for other consumers itself.
       ...hazards.filter(({ topic }) => topic !== 'consumers' || !use.isOrdered),
       ...(reader ? [] : ofFailures(deliveryLimit)),
       ...(isUnlisted ? [hazard('wait', 'it has a new consumer', 'The next survey says whose it is')] : []),

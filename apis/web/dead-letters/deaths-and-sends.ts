@@ -1,4 +1,4 @@
-// Merges the attempts of another program's letter with the records of its sends. The terminal imports this, so it needs no server.
+// Merges the attempts of another program's letter with the records of its sends.
 import { isOpenSend, type SendState } from '../../../messages/letter-facts.ts';
 import type { TimelineAttempt } from '../messages/timeline.ts';
 import type { LetterSend } from '../messages/sends.ts';
@@ -23,8 +23,8 @@ interface Letter {
   sends?: readonly LetterSend[];
 }
 
-/** Releases up to 1.7.0 recorded a refusal as a failed attempt, with this prefix. */
-const OLD_REFUSAL = 'it was not sent back: ';
+/** The attempt log cannot be migrated, and may have a refusal as a failed attempt with this prefix. */
+const REFUSAL = 'it was not sent back: ';
 
 /** Lists the events oldest first. A send that is still open ends the list with its state. */
 export function deathsAndSendsOf(letter: Letter): DeathOrSend[] {
@@ -62,8 +62,8 @@ function eventsIn(cycle: number, letter: Letter): DeathOrSend[] {
 
 function deathOf({ at, error, delivery }: TimelineAttempt): DeathOrSend[] {
   if (!error) return [];
-  if (error.message.startsWith(OLD_REFUSAL))
-    return [{ event: 'not_sent', at, detail: error.message.slice(OLD_REFUSAL.length) }];
+  if (error.message.startsWith(REFUSAL))
+    return [{ event: 'not_sent', at, detail: error.message.slice(REFUSAL.length) }];
   return [{ event: 'died', at, detail: error.message, ...(delivery && { delivery }) }];
 }
 
@@ -87,7 +87,7 @@ function sentIn(after: TimelineAttempt[], send: LetterSend | undefined, all: Tim
 function outcomeOf(after: TimelineAttempt[], send: LetterSend | undefined, letter: Letter): DeathOrSend[] {
   if (send && send.state !== 'died_again' && !isOpenSend(send.state))
     return [{ event: send.state, at: send.ended_at, ...(send.why && { detail: send.why }) }];
-  // A consumer of release 1.7.0 ends a letter with an attempt, and leaves its send open.
+  // A cycle that has no record of its send ends with an attempt.
   const ends = after.flatMap((one): DeathOrSend[] =>
     one.outcome === 'succeeded' ? [{ event: 'not_seen_again', at: one.at }] : deathOf(one),
   );

@@ -37,17 +37,12 @@ test.each<[string, Partial<Parameters<typeof deathsAndSendsOf>[0]>, string]>([
     'died closed, sent, not_seen_again',
   ],
   [
-    'a send of release 1.7.0',
+    'a send that has no record',
     { state: 'stored', timeline: [death, step, attempt(1, 'succeeded')] },
     'died closed, sent, not_seen_again',
   ],
   [
-    'a send that release 1.7.0 has ended',
-    { state: 'stored', timeline: [death, step, attempt(1, 'succeeded')], sends: [send(1, 'watching')] },
-    'died closed, sent, not_seen_again',
-  ],
-  [
-    'a refusal of release 1.7.0',
+    'a refusal in the attempt log',
     { ...redriven, timeline: [attempt(1, 'dead', 'it was not sent back: no queue')] },
     'died closed, not_sent no queue',
   ],

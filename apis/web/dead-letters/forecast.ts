@@ -1,9 +1,5 @@
 // Asks the plugins what a redrive would do with the dead letters of other programs.
 import Type, { type Static } from 'typebox';
-import { readConfigs } from '../../../db/destination/configs.ts';
-import { withLargeBody } from '../../../db/destination/messages/messages.ts';
-import type { Pool } from '../../../db/pool.ts';
-import { isRunning } from '../../../messages/config-summary.ts';
 import { parsedOfKept } from '../../../messages/body.ts';
 import { maskOfMessage } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -39,10 +35,7 @@ export type Forecast = Static<typeof Forecast>;
 /** The function that this returns resolves with undefined for the kinds of this program. It rejects if a broker is unavailable. */
 export function createForecaster(kinds: Kinds, env: NodeJS.ProcessEnv | undefined) {
   const lettersOf = foreignLettersIn(kinds, env);
-  return async (
-    letter: KeptMessage,
-    options: Parameters<RedriveChecker>[1],
-  ): Promise<(Forecast & { isGuess?: boolean }) | undefined> => {
+  return async (letter: KeptMessage, options: Parameters<RedriveChecker>[1]): Promise<Forecast | undefined> => {
     const letters = await lettersOf(letter.kind);
     const body = letters && letter.body();
     const found = await letters?.check(body && parsedOfKept(letter.messageId, body), options);
@@ -59,35 +52,4 @@ export function createForecaster(kinds: Kinds, env: NodeJS.ProcessEnv | undefine
     }));
     return { ...found, queue: mask(found.queue), hazards };
   };
-}
-
-/**
- * Any consumer can get a redriven letter, and those of releases up to 1.6.0 send it without looking at its queue. If one of them is running,
- * and these letters need that look, resolves with why the redrive has to wait.
- */
-export async function findUncheckedSend(
-  letters: readonly KeptMessage[],
-  { pool, kinds, env }: { pool: Pool; kinds: Kinds; env?: NodeJS.ProcessEnv | undefined },
-): Promise<{ queue: string; why: string } | undefined> {
-  const foreign = letters.filter(({ kind }) => kinds.get(kind)?.checksHazards);
-  if (foreign.length === 0) return undefined;
-  const consumers = (await readConfigs(pool)).filter((one) => one.role === 'consumer' && isRunning(one));
-  const careless = consumers.flatMap((config) =>
-    config.kinds.flatMap((kind) => (kind.checksHazards ? [] : kind.names)),
-  );
-  const forecastOf = createForecaster(kinds, env);
-  for (const letter of foreign.filter(({ kind }) => careless.includes(kind))) {
-    const {
-      queue,
-      hazards = [],
-      isGuess,
-    } = (await forecastOf(await withLargeBody(pool, letter), { isBrief: true })) ?? {};
-    const name = queue ?? letter.kind;
-    if (queue === undefined || isGuess || hazards.some(({ verdict }) => verdict === 'wait'))
-      return {
-        queue: name,
-        why: `queue ${name} needs checks that a running consumer of release 1.6.0 or earlier lacks. Upgrade or stop that consumer`,
-      };
-  }
-  return undefined;
 }

@@ -11,7 +11,6 @@ import { onDestination } from '../requests.ts';
 import { MessageParams } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { type LetterChanges, LetterDraft, type LetterEditor } from './editor.ts';
-import { findUncheckedSend } from './forecast.ts';
 
 const schema = {
   tags: ['desk'],
@@ -50,11 +49,6 @@ export function registerForeignEdit(
     }),
   );
 
-  return async (letter: KeptMessage, changes: LetterChanges): Promise<Buffer> => {
-    const body = await withEditor(letter, (editor, envelope) => editor.apply(letter, envelope, changes));
-    const edited = { ...letter, body: () => body, largeBytes: undefined };
-    const unchecked = await findUncheckedSend([edited], { pool, kinds, env });
-    if (unchecked) throw new ApiError(409, 'CONSUMER_OUTDATED', `The edit has to wait: ${unchecked.why}.`);
-    return body;
-  };
+  return (letter: KeptMessage, changes: LetterChanges): Promise<Buffer> =>
+    withEditor(letter, (editor, envelope) => editor.apply(letter, envelope, changes));
 }

@@ -1,7 +1,7 @@
 // The fields that keep our own reasons apart from the error of a letter's service.
 import Type, { type Static } from 'typebox';
 import { FATES, type LetterFacts } from '../../../db/destination/dead-letters/fates.ts';
-import { type NotRetried, SEND_STATES, WHY_NOT_RETRIED } from '../../../messages/letter-facts.ts';
+import { SEND_STATES, WHY_NOT_RETRIED } from '../../../messages/letter-facts.ts';
 import { nullable } from '../schemas.ts';
 
 export const FateName = Type.Enum([...FATES], {
@@ -28,14 +28,11 @@ export const FactFields = Type.Partial(
   }),
 );
 
-/** A newer release may have stored a code that this one does not know. */
-const whyNotRetried = (code: NotRetried): string => (code in WHY_NOT_RETRIED ? WHY_NOT_RETRIED[code] : code);
-
 export function shownFacts(facts: LetterFacts | null): Static<typeof FactFields> {
   if (!facts) return {};
   const { notRetried: code, fate, timesSent } = facts;
   return {
-    ...(code && { not_retried: { code, why: whyNotRetried(code) } }),
+    ...(code && { not_retried: { code, why: WHY_NOT_RETRIED[code] } }),
     ...(fate && { fate }),
     times_sent: timesSent,
   };

@@ -78,7 +78,7 @@ export const Operation = named('Operation', {
   actor: Type.String(),
   comment: nullable(Type.String(), 'The comment, or the reason for a discard.'),
   kinds: Type.Array(Type.String(), {
-    description: 'The kinds of its messages, sorted by name. Empty if a release before 1.3.0 started it.',
+    description: 'The kinds of its messages, sorted by name. Empty if they were not recorded.',
   }),
   sends_back: Type.Optional(
     Type.Boolean({ description: 'True if all its messages belong to other programs. Otherwise missing.' }),

@@ -293,18 +293,18 @@ test('letters of a crashed worker are not redriven twice, and are due for the sw
   expect(await historyOf(desk, ids[0])).toHaveLength(1);
 });
 
-test('a worker does not repeat a step that a process of release 1.5.0 has made since its last read', async () => {
+test('a worker does not repeat a step that another process has made since its last read', async () => {
   const desk = await setUp();
   await desk.addLetters(3);
   const rebuild = await order(desk, { act: 'rebuild' });
   await takeLetters(desk, rebuild, 1);
   // The worker reads the operation, and then waits for the bodies.
-  await inTransaction(desk.pool, async (older) => {
-    await older.query('lock table ingestion.message_bodies');
+  await inTransaction(desk.pool, async (other) => {
+    await other.query('lock table ingestion.message_bodies');
     desk.start();
     const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`;
     await eventually(async () => expect(await desk.query(waiting)).toHaveLength(1));
-    await older.query('update ingestion.operations set taken = 3, after_died_at = now()');
+    await other.query('update ingestion.operations set taken = 3, after_died_at = now()');
   });
   await until(desk, rebuild, { state: 'done', taken: 3 });
 });

@@ -26,7 +26,6 @@ import { pause } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import { createTasks, type Task } from '../../../runtime/tasks.ts';
 import type { Services } from '../services.ts';
-import { findUncheckedSend } from './forecast.ts';
 import { placementsOf } from './placements.ts';
 import { redirectLetters } from './redirect.ts';
 import type { DeskTransport } from '../transport/transport.ts';
@@ -41,8 +40,6 @@ const STEP = 1_000;
 const STEP_BYTES = 8 * 1024 * 1024;
 /** A rate-limited operation sends this many batches per second. */
 const BATCHES_PER_SECOND = 10;
-/** How often a redrive checks whether an older consumer has stopped, in milliseconds. */
-const UPGRADE_INTERVAL = 3_000;
 
 interface WorkerContext extends Pick<
   Services,
@@ -132,12 +129,6 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
       }
       const redirected = to ? await redirectLetters(letters, to, operation, { ...context, pool }) : undefined;
       const taken = redirected ?? letters;
-      const unchecked = act === 'redrive' && (await findUncheckedSend(taken, { ...context, pool }));
-      if (unchecked) {
-        await lock.transaction((client) => noteWaiting(client, id, unchecked.why, unchecked.queue));
-        await pause(UPGRADE_INTERVAL, stop);
-        return;
-      }
       await saveBefore(operation, taken, context);
       // An edit may change the source.
       const source = body === null ? undefined : claimedSource(parseBody(body, MAX_KEPT_BYTES));

@@ -40,7 +40,7 @@ export type LetterSend = Static<typeof LetterSend>;
 
 export const Sends = Type.Optional(
   Type.Array(LetterSend, {
-    description: "Only another program's letter has this. Oldest first, without the sends of releases up to 1.7.0.",
+    description: "Only another program's letter has this. Oldest first. Early cycles may have no record.",
   }),
 );
 

@@ -250,7 +250,6 @@ export const RULES: Record<ProblemType, Rule> = {
       `Table ${table} of source ${source} differs from the destination: ${number(missing)} missing, ${number(different)} different, ${number(surplus)} surplus`,
     text: ({ table, count }) =>
       `${counted(count, 'row')} of table ${table} differed from the destination at the last comparison.`,
-    // Read the kind from `kinds`, because problems stored by release 1.3.0 have no `kind`.
     absence({ source, table, kinds: [kind] }, facts) {
       const latest = currentVerifications(facts).find(
         (v) => v.source === source && v.table === table && v.kind === kind,

@@ -13,7 +13,7 @@ export const scheduleOverdue = rule({
       if (!schedule?.waits_until && isLate(own, facts)) return { since: own };
       const since = facts.overdue?.get(kind);
       const detail = configured
-        ? 'Check that a consumer of release 1.7.0 or later has the kind, and read its log.'
+        ? 'Check that a consumer has the kind, and read its log.'
         : 'The config lacks this kind. Add it, add its name to the aliases of another one, or remove its schedules.';
       return since !== undefined && { since: since.toISOString(), detail };
     }),

@@ -15,7 +15,7 @@ import type { Services } from '../services.ts';
 
 /** In milliseconds. It is longer than the sweeper and an expiring lease need by default, and short enough to report within a minute. */
 const ALLOWED = 44_000;
-/** A century. Web processes of release 1.5.0 report any sighting that is older than it allows. */
+/** A century. The depth of a queue is only recorded for autoscalers, and is never a standstill. */
 const NEVER = 100 * 365 * 86_400_000;
 
 export interface WorkReads extends DueWork {
@@ -44,15 +44,11 @@ const sighting = (place: Sighting['place'], name: string, progress: unknown = ''
 });
 
 export function sightingsOf(reads: WorkReads, lanes: Lanes): Sighting[] {
-  // Consumers of release 1.3.0 never confirm a kind. They only list it in its lane.
-  const listed = new Set(reads.lanes.flatMap(({ kinds }) => kinds));
   return [
     ...[...reads.queues].flatMap(([name, { ready, consumers }]) =>
       ready > 0 && consumers === 0 ? sighting('queue', name, '', { queued: ready }) : [],
     ),
-    ...reads.kinds.flatMap(({ kind, servedAt }) =>
-      servedAt === null && listed.has(kind) ? [] : sighting('kind', kind, servedAt),
-    ),
+    ...reads.kinds.map(({ kind, servedAt }) => sighting('kind', kind, servedAt)),
     ...reads.lanes.flatMap((lane) => inLane(lane, reads, lanes)),
     ...(reads.firstWaitChange ? [sighting('waits', 'ingestion.wait_changes', reads.firstWaitChange)] : []),
     ...reads.operations.map(({ id, progress }) => sighting('operation', id, progress)),

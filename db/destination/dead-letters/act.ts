@@ -109,15 +109,9 @@ export async function actOn(
   const last = letters.at(-1);
   await client.query({
     name: 'note_taken',
-    text: `update ingestion.operations set taken = taken + $2, redirected = redirected + $5, after_died_at = $3, after_message_id = $4
+    text: `update ingestion.operations set taken = taken + $2, after_died_at = $3, after_message_id = $4
             where id = $1`,
-    values: [
-      id,
-      act === 'rebuild' ? letters.length : changed.length,
-      last?.diedAt,
-      last?.messageId,
-      to === null ? 0 : changed.length,
-    ],
+    values: [id, act === 'rebuild' ? letters.length : changed.length, last?.diedAt, last?.messageId],
   });
   return changed;
 }

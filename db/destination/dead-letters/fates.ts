@@ -48,7 +48,7 @@ export interface KnownSend {
   endedAt: Date | null;
 }
 
-/** Oldest first. Release 1.7.0 and earlier ones have left no record of their sends. */
+/** Oldest first. A letter's early cycles may have no record. */
 export async function readSends(pool: Pool, messageId: string): Promise<KnownSend[]> {
   const sends = await rowsOf<KnownSend>(
     pool,

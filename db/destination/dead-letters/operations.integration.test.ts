@@ -250,12 +250,3 @@ test('an edit replaces the body, keeps the previous one, and is refused if its r
     { act: 'edit', bodyBefore: before, bodyAfter: edit.body },
   ]);
 });
-
-test('a web process of release 1.7.0 cannot take the letters of a redrive to a chosen queue', async () => {
-  const selection = { messageIds: await letters(1) };
-  const command = { act: 'redrive', selection, actor: 'ada', comment: null, rate: null, maxDeadShare: null } as const;
-  const operation = await startOperation(pool, { ...command, to: 'invoices' });
-  // That release runs this in the transaction that redrives the letters.
-  const noting = pool.query('update ingestion.operations set taken = taken + 1 where id = $1', [operation?.id]);
-  await expect(noting).rejects.toThrow('redrive_to_needs_a_release_after_1_7_0');
-});

@@ -201,15 +201,10 @@ export async function readWorstError(pool: Pool, id: string): Promise<string | u
 }
 
 /** Records why the operation cannot proceed. Pass null when it resumes. */
-export async function noteWaiting(
-  client: PoolClient,
-  id: string,
-  reason: string | null,
-  queue?: string,
-): Promise<void> {
+export async function noteWaiting(client: PoolClient, id: string, reason: string | null): Promise<void> {
   const text =
-    'update ingestion.operations set waits_for = $2, waits_for_queue = $3 where id = $1 and waits_for is distinct from $2';
-  await client.query(text, [id, reason, queue]);
+    'update ingestion.operations set waits_for = $2, waits_for_queue = null where id = $1 and waits_for is distinct from $2';
+  await client.query(text, [id, reason]);
 }
 
 /** Sets the cutoff time for refilling `dlq_queue`, and resolves with it. Messages that die later are published there by the consumers. */

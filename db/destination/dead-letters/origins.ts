@@ -12,7 +12,7 @@ export interface VirtualHost {
   cluster: string;
 }
 
-/** Releases up to 1.7.0 don't record the virtual host of a letter. This ID stands for it. */
+/** This ID stands for the virtual host of a letter whose envelope names none. */
 export const UNRECORDED = '00000000-0000-0000-0000-000000000000';
 
 export interface Origin {

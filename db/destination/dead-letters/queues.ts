@@ -39,7 +39,7 @@ const inPhases = (...phases: string[]) => `kind collate "C" = any ($1::text[]) a
 /** SQL condition on a discarded letter in `messages m`. We have discarded it ourselves, because its framework retries a copy. */
 export const IS_SET_ASIDE = `m.not_retried = 'framework_has_copy' and m.operation is null and m.freed_at is null and m.erased_cycle is null`;
 
-/** Counts the rejections that release 1.8.0 has discarded without having seen a later attempt. */
+/** Counts those letters if we have not seen a later attempt of their message. */
 export const countDiscardedCopies = (pool: Pool, kinds: readonly string[]) =>
   rowsOf<{ queue: string; letters: number }>(
     pool,

@@ -1,6 +1,5 @@
 // Remembers what consumers have seen of other programs' queues, so that a restart and a second instance know it, too.
-import { type Database, hasRow, relationExists, rowsOf } from '../../pool.ts';
-import { RUNNING } from '../status/presence.ts';
+import { type Database, relationExists, rowsOf } from '../../pool.ts';
 
 export interface SeenQueue {
   /** How many milliseconds ago another program last read the queue. Null if we have never seen one. */
@@ -75,7 +74,3 @@ export async function noteOtherProtocols(database: Database, added: readonly str
     [added, removed],
   );
 }
-
-/** Consumers of releases up to 1.7.0 poll and subscribe without noting it. */
-export const hasOlderConsumer = (database: Database): Promise<boolean> =>
-  hasRow(database, `select from ${RUNNING} where process like 'consumer %' and coalesce(format, 0) < 10`);

@@ -110,8 +110,7 @@ const NEW_SENDS = bulkOf<NewSend>({
 });
 const IDENTITY_NAMES = Object.keys(IDENTITY).join(', ');
 
-// A cycle has one send, so a second start means that a crash or an outage has hidden the outcome of the first. Release 1.7.0 counts its
-// retries by `retried_at`.
+// A cycle has one send, so a second start means that a crash or an outage has hidden the outcome of the first.
 const START = `
   with letters as materialized (
     select i.*, m.* from (select * from ${NEW_SENDS.unnest(2)} order by message_id) i cross join lateral (
@@ -183,12 +182,9 @@ const ADOPT = `
     `(select i.*, m.kind, m.operation from ${SENDS.unnest(2)} join ingestion.messages m using (message_id)) letters`,
     { state: '$1::text', sent_at: 'now()', watch_until: `case when $1 = 'watching' then now() end` },
   )}
-  on conflict (message_id, cycle, origin) do update set state = 'queued', sent_at = now() where letter_sends.state = 'sending'`;
+  on conflict do nothing`;
 
-/**
- * Completes the record of letters whose attempt shows that they were sent. If a release up to 1.7.0 has sent one, it has no record yet, and
- * gets one in `state`. A watch that is `watching` has no time left.
- */
+/** Gives a record in `state` to the sent letters that have none. A watch that is `watching` has no time left. */
 export async function adoptSends(query: Query, sends: readonly Send[], state: 'queued' | 'watching'): Promise<void> {
   if (sends.length > 0) await query(ADOPT, [state, ...SENDS.values(sends)]);
 }
@@ -207,7 +203,7 @@ const FAILED_SENDS = bulkOf<FailedSend>({
   why: ['text', ({ why }) => why],
 });
 
-// Without its progress, a letter starts with the send again, also for a consumer of release 1.7.0.
+// Without its progress, a letter starts with the send again.
 const FAIL = `
   with changed as (
     ${updateOf(returnToDesk, 'm.message_id = i.message_id', `(select * from ${FAILED_SENDS.unnest()} order by message_id) i`)}

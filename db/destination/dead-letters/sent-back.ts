@@ -60,7 +60,7 @@ export const IDENTITY: Columns<Identity> = {
 };
 const IDENTITIES = bulkOf(IDENTITY);
 
-/** Release 1.7.0 marks a letter that it has given back only in this way, and looks for this mark. */
+/** SQL condition on `messages m`. A letter that we have given back is discarded, and its `freed_at` tells it from the others. */
 export const IS_GIVEN_BACK = `(m.state = 'discarded' and m.freed_at is not null)`;
 
 const columnsOf = (hashes: readonly LetterHashes[]) => [

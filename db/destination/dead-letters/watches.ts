@@ -100,13 +100,8 @@ const FINISH = updateDue(
 export const markFinished = (pool: Pool, watch: Watch, deliveredBy: number, duration: number): Promise<number> =>
   countChanged(pool, FINISH, watch, Infinity, duration, deliveredBy);
 
-/** The retention of release 1.7.0 deletes messages without their sends. */
-const deleteOrphans = (ids: string) => `
-  delete from ingestion.letter_sends s
-   where message_id = any (${ids}) and not exists (select from ingestion.messages where message_id = s.message_id)`;
-
 // A letter that still waits at the position of its send is left for later, because its consumer has yet to settle that attempt.
-// Release 1.7.0 ends letters without their sends, so the state of the send follows that of the letter.
+// If a letter has moved on without its send, the state of the send follows that of the letter.
 const END = `
   with due as materialized (select message_id, cycle, origin, attempt ${dueIn('watching')}),
   before as materialized (
@@ -116,7 +111,6 @@ const END = `
     select d.*, b.lane, b.due_at, b.state = 'waiting' and b.cycle = d.cycle as is_waiting,
            case when b.cycle > d.cycle or b.state = 'dead' then 'died_again' when b.state = 'discarded' then 'abandoned' else 'not_seen_again' end as state
       from due d join before b using (message_id)
-  ), orphans as (${deleteOrphans('array(select message_id from due except select message_id from before)')}
   ), changed as (
     ${updateOf(endWatch, 'm.message_id = i.message_id', 'outcomes i')} returning m.message_id, m.source, m.cycle, m.attempt, i.lane, i.due_at
   ), fallbacks as (
@@ -160,8 +154,7 @@ export async function readExposed(pool: Pool, watch: Watch, exposure: Exposure, 
 /** Ends the open sends of these letters if the letters have moved on, so that nothing is left to find out. */
 export async function abandonSends(pool: Pool, messageIds: readonly string[]): Promise<void> {
   await pool.query(
-    `with orphans as (${deleteOrphans('$1::uuid[]')})
-     update ingestion.letter_sends s
+    `update ingestion.letter_sends s
         set ended_at = now(), state = case when m.cycle > s.cycle or m.state = 'dead' then 'died_again' else 'abandoned' end
        from ingestion.messages m
       where s.message_id = any ($1::uuid[]) and m.message_id = s.message_id and s.${IS_OPEN} and (m.state, m.cycle) <> ('waiting', s.cycle)`,

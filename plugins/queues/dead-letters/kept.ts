@@ -8,7 +8,7 @@ export interface KeptLetter extends Metadata {
   /** `bytes` (the body) and `rawProperties` (the AMQP properties) hold the original wire bytes, Base64-encoded. */
   bytes: string;
   rawProperties: string;
-  /** The ID of the virtual host from which we took it. Releases up to 1.7.0 don't record it. */
+  /** The ID of the virtual host from which we took it. If it is missing, see `UNRECORDED`. */
   virtualHost?: string | undefined;
   /** The automatic retry that this death has led to. `dueAt` is in epoch milliseconds. */
   retry?: { cycle: number; dueAt: number } | undefined;

@@ -85,7 +85,6 @@ function kindOf(
     ...withoutUndefined({ keep, hide, virtualHost, maxDeliveries: retries && mostAttemptsIn(retries) }),
     retriesBeginCycles: true,
     forwardsBytes: true,
-    checksHazards: true,
     sharesStatements: true,
     steps: ['send', 'watch'],
     group(body) {
@@ -174,6 +173,6 @@ const deadLettersPlugin: Plugin = {
     const handle: AnyKind['handle'] = async (message, context) => (await (loading ??= load()))(message, context);
     return markHandlerAsBuiltIn({ ...kind, handle });
   },
-  consumer: async () => (await import('./reading/upgrade.ts')).upgradeLetters,
+  consumer: async () => (await import('./consumer.ts')).runLetterTasks,
   web: async () => (await import('./web.ts')).deadLettersPart,
 };

@@ -12,7 +12,7 @@ import { rabbitmqSettings } from '../../../runtime/settings.ts';
 import { surveyorOf } from '../inspect.ts';
 import { brokerUrlOf, deadLetterQueueOf, isSameVirtualHost, readQueueOf } from '../queue.ts';
 import { describeQueues } from './describe.ts';
-import { noticesOfCopies } from './discarded-copies.ts';
+import { noticesOfCopies } from './migrations/discarded-copies.ts';
 import { choicesIn, faultOfChoice, type KnownQueues } from './editing/chosen-queue.ts';
 import { applyChanges, draftOf, letterIn } from './editing/edit.ts';
 import { redirect } from './editing/redirect.ts';
@@ -81,12 +81,7 @@ export const deadLettersPart: WebPart = {
         // The letters themselves may fill a limited queue, so its pace is shown even if it is empty now.
         const hazards = standingHazards(plan.hazards, { ready: Infinity, consumers: depth?.consumers ?? 1 });
         if (deathOf(messageOfKept(letter)).last === 'copied') hazards.push(MAY_HAVE_RUN);
-        return {
-          queue: shownName(queue, kind),
-          consumers: depth?.consumers ?? null,
-          hazards,
-          isGuess: plan.route.basis !== 'named',
-        };
+        return { queue: shownName(queue, kind), consumers: depth?.consumers ?? null, hazards };
       } catch (error) {
         if (error instanceof Unavailable) throw error;
         return { refusal: `returnTo failed: ${textOf(error)}` };

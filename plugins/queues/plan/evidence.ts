@@ -38,8 +38,6 @@ export interface Sources extends Pick<Evidence, 'isTaken' | 'givenBack' | 'dead'
   hasRival: boolean;
   /** Whether we have stored that its service consumes over AMQP 1.0 or MQTT. */
   usedOtherProtocol: boolean;
-  /** Whether an older release may be reading it, which does not announce that. */
-  hasOlderReader: boolean;
 }
 
 /** An operator who looks into an empty queue polls it, too, but only a few times. */
@@ -71,7 +69,7 @@ export function weigh(
   const { stored, counted, isTaken, givenBack, dead, neverDied } = sources;
   // A survey shows what has happened since the previous one, which can be long ago after an outage.
   const wasAnnounced = (stored?.oursUntil ?? -Infinity) > (before?.surveyedAt ?? takenAt);
-  const mayCountUs = wasAnnounced || sources.hasOlderReader || tags.some(isOurs);
+  const mayCountUs = wasAnnounced || tags.some(isOurs);
   const hasNamedConsumer = tags.some((tag) => tag !== HIDDEN_CONSUMER && !isOurs(tag));
   // A quorum queue counts each polled message as a consumer until it is acknowledged.
   const holdsPolled = queue.type === 'quorum' && hasAnnounced(stored) && Number(statistics?.unacknowledged) > 0;
@@ -114,10 +112,10 @@ export function weigh(
 /** Whether RabbitMQ may ever have counted one of our readers as a consumer or a poller of the queue. */
 export const hasAnnounced = (stored: SeenQueue | undefined): boolean => typeof stored?.oursUntil === 'number';
 
-function showsUse(queue: SurveyedQueue, { stored, wasReadByDesk, hasOlderReader }: Sources): boolean {
+function showsUse(queue: SurveyedQueue, { stored, wasReadByDesk }: Sources): boolean {
   const { delivered = 0, finished = 0, emptyPolls = 0 } = queue.statistics ?? {};
   if (!wasReadByDesk) return delivered > 0 || finished > 0 || emptyPolls > POLLS_OF_OPERATOR;
   // A pattern only polls, unless the queue has a single active consumer. So deliveries to a consumer were to another program.
-  const mayHaveSubscribed = hasAnnounced(stored) || hasOlderReader || queue.hasSingleActiveConsumer === true;
+  const mayHaveSubscribed = hasAnnounced(stored) || queue.hasSingleActiveConsumer === true;
   return delivered > 0 && !mayHaveSubscribed;
 }

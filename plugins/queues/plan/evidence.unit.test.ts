@@ -25,7 +25,6 @@ test.each<[situation: string, totals: (number | undefined)[], Known, isReader: b
   ['our own polls', [500, 600, 700], { ...TAKEN, oursUntil: Infinity }, false, false],
   ['our own polls, after their announcement has ended', [500, 600], { ...TAKEN, oursUntil: 1 }, false, false],
   ['a poller that has come after ours', [500, 600], { ...TAKEN, oursUntil: -1 }, true, true],
-  ['the polls of an older release', [500, 600, 700], { ...TAKEN, hasOlderReader: true }, false, false],
   ['a gap', [500, undefined, 500, 500], TAKEN, false, false],
   ['the first poll of a new queue', [undefined, 1], {}, false, true],
   ['a restart of the broker', [500, 0, 0], TAKEN, false, false],
@@ -42,7 +41,6 @@ test.each<[Known, readerSeenAgo: number | undefined]>([
   [{ oursUntil: Infinity }, undefined],
   [{ oursUntil: -3_600_000 }, undefined],
   [{ hasRival: true }, undefined],
-  [{ hasOlderReader: true }, undefined],
 ])('a consumer that only AMQP counts is another program unless it may be ours: %o', (known, readerSeenAgo) => {
   const evidence = afterPolls([0], { ...known, counted: { ready: 0, consumers: 1 } });
   expect(evidence?.readerSeenAgo).toBe(readerSeenAgo);

@@ -2,7 +2,6 @@
 import { readGivenBackQueues } from '../../../db/destination/dead-letters/given-back-queues.ts';
 import { countDeadBySource, type DeadFromSource } from '../../../db/destination/dead-letters/queues.ts';
 import {
-  hasOlderConsumer,
   keepOnlyListed,
   noteOtherProtocols,
   noteReaders,
@@ -63,7 +62,6 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
   const idOf = (name: string) => hashOfQueue(place, name);
   let polls = new Map<string, Polls>();
   let countedAt = new Map<string, number>();
-  let olderConsumerSeenAt = -Infinity;
   let cleanedAt = -Infinity;
 
   /** Statistics lag, so they leave only new feeders to count. Without them, we count all queues that matter. */
@@ -127,7 +125,6 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
     const deadBySource = pool && (await readDead(pool));
     const givenBackBySource = pool && (await readGivenBackQueues(pool));
     const otherProtocols = new Set(pool && (await readOtherProtocols(pool)));
-    if (pool && (await hasOlderConsumer(pool))) olderConsumerSeenAt = survey.takenAt;
 
     const [evidence, nextPolls] = [new Map<string, Evidence>(), new Map<string, Polls>()];
     for (const [name, queue] of survey.queues) {
@@ -142,7 +139,6 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
         wasReadByDesk: wasTaken || wasClaimed(survey, name),
         hasRival: claims.some((one) => !isOfDesk(one, desk)),
         usedOtherProtocol: otherProtocols.has(ids.get(name) ?? ''),
-        hasOlderReader: isTaken && survey.takenAt - olderConsumerSeenAt < OWN_READING_LASTS,
       };
       const weighed = weigh(queue, known, survey.takenAt, polls.get(name));
       evidence.set(name, weighed.evidence);

@@ -13,7 +13,7 @@ export function sourcesOf({ readerSeenAgo = null, wasUsed = false, oursUntil = n
   const { isTaken = false } = known;
   return {
     ...{ givenBack: undefined, hasRival: false, usedOtherProtocol: false },
-    ...{ counted: undefined, dead: 0, neverDied: 0, hasOlderReader: false, wasReadByDesk: isTaken, isTaken, ...known },
+    ...{ counted: undefined, dead: 0, neverDied: 0, wasReadByDesk: isTaken, isTaken, ...known },
     stored: { readerSeenAgo, wasUsed, oursUntil },
   };
 }

@@ -1,7 +1,7 @@
 // Keeps the list of the queues that the patterns of a kind take, for the consumer that reads them.
 import type { Pool } from '../../../db/pool.ts';
 import { noteTakenAgain } from '../../../db/destination/dead-letters/given-back-queues.ts';
-import { hasOlderConsumer, noteReaders, readSeenQueues } from '../../../db/destination/dead-letters/seen-queues.ts';
+import { noteReaders, readSeenQueues } from '../../../db/destination/dead-letters/seen-queues.ts';
 import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
 import { STATISTICS_LAG, type Survey } from '../../../rabbitmq/survey.ts';
 import { hashOfQueue, type ReadQueue, sourceOfQueue } from '../queue.ts';
@@ -46,7 +46,7 @@ export function createPlanner(read: ReadQueue, rabbitmq: BrokerSettings, pool: P
     /** Call this if AMQP has counted a consumer of the queue. It is stored as a reader, unless it may be a hanging connection of ours. */
     async isOfAnotherProgram(name: string): Promise<boolean> {
       const id = hashOfQueue(many, name);
-      if (hasAnnounced((await readSeenQueues(pool, [id])).get(id)) || (await hasOlderConsumer(pool))) return false;
+      if (hasAnnounced((await readSeenQueues(pool, [id])).get(id))) return false;
       await noteReaders(pool, [id]);
       return true;
     },

@@ -16,7 +16,7 @@ import {
 } from '../../../../rabbitmq/field-tables.ts';
 import { joinProperties, splitProperties } from '../../../../rabbitmq/raw-properties.ts';
 import { type KeptLetter, keptLetterOf } from '../kept.ts';
-import { contentHashesOf, LETTER_HEADER } from '../letter.ts';
+import { LETTER_HEADER } from '../letter.ts';
 import { messageOfKept, payloadOf, propertiesOfKept } from '../message.ts';
 import { headersAfterRedrive } from '../sending/properties.ts';
 import { isShortText } from '../sending/target.ts';
@@ -107,8 +107,7 @@ export function applyChanges(
     ...metadataOf(letter),
     headers,
     rawProperties: joinProperties({ ...properties, headers: [...wires] }).toString('base64'),
-    // Release 1.7.0 recognizes the next death by these hashes.
-    death: { ...letter.death, hashes: { ...letter.death.hashes, ...contentHashesOf(edited, properties.messageId) } },
+    death: letter.death,
     virtualHost: letter.virtualHost,
     sendTo: queue,
   };

@@ -176,7 +176,7 @@ export function deathOf(message: FailedMessage, options: DeathOptions = {}): Dea
     basis: hasExpired ? 'expiry' : entry ? 'named' : (report.basis ?? 'named'),
     routingKey: route?.routingKey,
     exchange: route?.exchange,
-    // Release 1.3.0 renamed `CC` to `x-original-CC` when sending a dead letter back.
+    // A letter that release 1.3.0 has sent back may still wait in RabbitMQ. It has `x-original-CC` instead of `CC`.
     cc: [...new Set([...(addressIn(entry ?? {}).cc ?? []), ...textsOf(headers.CC ?? headers['x-original-CC'])])],
     // If the message died by expiring, drop its expiration: the operator who redrives it wants it processed anyway.
     expiration: hasExpired ? undefined : textOf(entry?.['original-expiration']),

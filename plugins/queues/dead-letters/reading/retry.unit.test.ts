@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { decideRetry } from './retry.ts';
-import { splitError } from './upgrade.ts';
 
 const NOW = Date.UTC(2027, 0, 1);
 const policy = { maxAttempts: 3, delays: [1_000, 60_000], jitter: 0 };
@@ -35,11 +34,4 @@ test.each([
 
 test('an import retries nothing', () => {
   expect(decideRetry(rejected, { deaths: 0 }, undefined, NOW)).toEqual({ why: 'imported' });
-});
-
-test.each([
-  ['no tariff (not retried: its service has already given up)', { message: 'no tariff', notRetried: 'given_up' }],
-  ['no tariff (not retried: the service said so)', { message: 'no tariff (not retried: the service said so)' }],
-])('only our own words are split off the error %j of release 1.7.0', (text, parts) => {
-  expect(splitError(text)).toEqual(parts);
 });

@@ -22,7 +22,7 @@ import { transmit } from './transmit.ts';
 /** How long a dead letter can be resent, in milliseconds. The kind's `keep.stored` overrides this. */
 const DEFAULT_KEEP = 7 * 24 * 3_600_000;
 
-/** The release that has stored a letter may not have known how its framework identifies it. */
+/** The stored hashes describe the letter as it arrived, and an edit may have changed it since. */
 const currentHashesOf = (letter: KeptLetter): LetterHashes => ({
   ...letter.death.hashes,
   ...contentHashesOf(messageOfKept(letter), propertiesOfKept(letter).messageId),

@@ -30,7 +30,7 @@ export async function returnFailed(query: Query, kind: AnyKind, letters: readonl
     letters.map(({ send }) => send.messageId),
   );
   const failed = letters.map(({ send, state, why, body, error }): FailedSend => {
-    // The stored message comes first, because the config of an import or of an earlier release may have read other headers.
+    // The stored message comes first, because an import or an earlier config may have read other headers.
     const ofHeaders = errorOfKept(kind, body).error;
     const message = error?.message ?? before.get(send.messageId) ?? ofHeaders.message;
     const mask = maskOfReceived(kind, body) ?? String;

@@ -2,7 +2,7 @@
 import { writeAudit } from '../../../../db/destination/access/users.ts';
 import { countUnknownAmong, hasIdAmong } from '../../../../db/destination/dead-letters/fates.ts';
 import { noteGivenBack } from '../../../../db/destination/dead-letters/given-back-queues.ts';
-import { readVirtualHostNames } from '../../../../db/destination/dead-letters/origins.ts';
+import { readOrigin, readVirtualHostNames } from '../../../../db/destination/dead-letters/origins.ts';
 import { prepareDestination } from '../../../../db/destination/prepare.ts';
 import { isTiedToBroker } from '../../../../db/destination/recovery/pairing.ts';
 import { type Pool, relationExists } from '../../../../db/pool.ts';
@@ -21,15 +21,7 @@ import { sourceOfQueue } from '../../queue.ts';
 import { findKindsWithLetters, heldLetters } from './held.ts';
 import type { KeptLetter } from '../kept.ts';
 import { listTakenQueues, releaseClaims, removeExchanges } from '../leaving.ts';
-import {
-  belongsTo,
-  describePlace,
-  findOrigin,
-  isAt,
-  isHomeOfUnrecorded,
-  placeOf,
-  replaceCommandFor,
-} from '../origin.ts';
+import { belongsTo, describePlace, isAt, isHomeOfUnrecorded, placeOf, replaceCommandFor } from '../origin.ts';
 import { createPublisher } from './publish.ts';
 import { requireNoConsumer, returnLetters } from './returns.ts';
 
@@ -80,6 +72,8 @@ export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Pr
       throw new ConfigurationError(
         'This database has no letters, because we have never used it. Check DESTINATION_DATABASE_URL',
       );
+    const logger = createLogger('desk', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
+    await prepareDestination(options.databaseUrl, new Map(), logger, env.MIGRATE !== 'off');
     const visits = await chooseVisits(env, pool, options);
     const kinds = visits.flatMap((visit) => visit.kinds);
     await requireNoConsumer(pool, kinds);
@@ -89,9 +83,6 @@ export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Pr
     if (!(await options.confirm(planned, listOf(places), await countUnknownFatesIn(pool, planned)))) return undefined;
     await requireNoConsumer(pool, kinds);
     if (planned.some(isOpen)) {
-      // An earlier release may have been the last to use the database.
-      const logger = createLogger('desk', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
-      await prepareDestination(options.databaseUrl, new Map(), logger, env.MIGRATE !== 'off');
       await writeAudit(pool, {
         actor: 'desk',
         action: 'give_back',
@@ -108,11 +99,8 @@ export const giveLettersBack = (env: NodeJS.ProcessEnv, options: GivingBack): Pr
 
 const isOpen = ({ refusal }: Return): boolean => refusal === undefined;
 
-async function countUnknownFatesIn(pool: Pool, planned: readonly Planned[]): Promise<number> {
-  // Release 1.7.0 keeps no record of its sends.
-  if (!(await relationExists(pool, 'ingestion.letter_sends'))) return 0;
-  return countUnknownAmong(pool, hasIdAmong(planned.filter(isOpen).flatMap(({ ids }) => ids)));
-}
+const countUnknownFatesIn = (pool: Pool, planned: readonly Planned[]): Promise<number> =>
+  countUnknownAmong(pool, hasIdAmong(planned.filter(isOpen).flatMap(({ ids }) => ids)));
 
 const isWanted = (name: string, virtualHost: string, { queue }: GivingBack): boolean =>
   queue === undefined || queue === name || queue === shownName(name, { virtualHost });
@@ -120,9 +108,7 @@ const isWanted = (name: string, virtualHost: string, { queue }: GivingBack): boo
 /** Without patterns, all kinds are tried at the virtual host of the URL, so that the operator learns where the other letters came from. */
 async function chooseVisits(env: NodeJS.ProcessEnv, pool: Pool, { virtualHosts }: GivingBack): Promise<Visit[]> {
   const home = homeOf(brokerIn(env));
-  const origins = (await relationExists(pool, 'ingestion.letter_origins'))
-    ? await readVirtualHostNames(pool)
-    : new Map<string, string>();
+  const origins = await readVirtualHostNames(pool);
   const kinds = [...new Set([DESK_KIND, ...origins.keys(), ...(await findKindsWithLetters(pool))])];
   if (!virtualHosts) return [{ virtualHost: home, kinds, planned: [] }];
   const hostOf = (kind: string) => origins.get(kind) ?? home;
@@ -197,7 +183,7 @@ async function returnAll(pool: Pool, look: Look, { virtualHost, kinds, planned }
 async function kindsAt(pool: Pool, kinds: readonly string[], connection: BrokerConnection): Promise<string[]> {
   const found: string[] = [];
   for (const kind of kinds) {
-    const origin = await findOrigin(pool, [kind]);
+    const origin = await readOrigin(pool, [kind]);
     const isOfOlderDesk = async () =>
       kind === DESK_KIND &&
       (await isTiedToBroker(pool)) &&
@@ -238,7 +224,7 @@ type OriginCheck = (letter: KeptLetter) => string | undefined;
 async function originCheckFor(pool: Pool, kind: string, connection: BrokerConnection): Promise<OriginCheck> {
   const elsewhere = (place = 'another broker or virtual host') =>
     `they came from ${place}. Set RABBITMQ_URL to that. If this one replaces it, run: ${replaceCommandFor(kind)}`;
-  const origin = await findOrigin(pool, [kind]);
+  const origin = await readOrigin(pool, [kind]);
   if (origin) {
     const name = decodeURIComponent(origin.host.name);
     if (splitKindName(kind) && origin.host.name !== placeOf(connection).name)
@@ -247,8 +233,7 @@ async function originCheckFor(pool: Pool, kind: string, connection: BrokerConnec
     return (letter) => (belongsTo(letter, origin) ? undefined : elsewhere());
   }
   // Only the config knows whether such a kind has a `url`.
-  if (kind !== DESK_KIND)
-    return () => `an earlier release has not recorded the virtual host of kind ${kind}. Start its consumer once`;
+  if (kind !== DESK_KIND) return () => `the virtual host of kind ${kind} is not recorded. Start its consumer once`;
   const isHome = await isHomeOfUnrecorded(pool, connection, { names: [kind], isAtHome: true });
   return () => (isHome ? undefined : elsewhere());
 }

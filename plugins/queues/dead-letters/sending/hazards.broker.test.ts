@@ -265,21 +265,6 @@ for (const { title, broker } of eachBroker()) {
       expect([received.length, await readyIn(channel, 'refunds')]).toEqual([3, 0]);
     });
 
-    test('that needs our checks waits while a consumer of release 1.6.0 is running', async () => {
-      const system = await start(PARKING);
-      const { channel, pool } = system;
-      await channel.assertQueue('billing');
-      await fill(channel, 'billing.dlq', ['a']);
-      await system.until(1, 'dead');
-      const rename = (from: string, to: string) =>
-        pool.query('update ingestion.configs set summary = replace(summary, $1, $2)', [from, to]);
-      await rename('checksHazards', 'unknownField');
-      await system.untilWaiting(await system.redrive(''), 'a running consumer of release 1.6.0');
-      expect(await readyIn(channel, 'billing')).toBe(0);
-      await rename('unknownField', 'checksHazards');
-      await system.take('billing');
-    });
-
     test('selects letters by the time that the broker has recorded, and takes none that arrive after its start', async () => {
       const system = await start({});
       const { channel } = system;

@@ -111,7 +111,7 @@ async function inferFor(origin: Origin, letter: KeptLetter, broker: Surroundings
   return origin.delayedIn === undefined || (await isServed(queue, broker)) ? { queue, candidates } : { candidates };
 }
 
-/** Earlier releases stored less of the route and knew fewer frameworks, so the rest is read from the message. */
+/** The stored route may be incomplete, so the rest is read from the message. */
 function originOf(letter: KeptLetter, { errorHeader }: SendingBack): Origin {
   const { death, headers: all = {} } = letter;
   const message = messageOfKept(letter);

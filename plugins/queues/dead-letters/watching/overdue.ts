@@ -1,10 +1,10 @@
-// A sent letter keeps a timer in the scheduler, which the end of its watch deletes. If the timer fires, evidence is late, we could not
-// record the confirmation, or a release up to 1.7.0 has sent the letter.
-// After a rollback, that timer also lets such a release finish it.
-import { adoptSends, type Send } from '../../../../db/destination/dead-letters/sends.ts';
+// A sent letter keeps a timer in the scheduler, which the end of its watch deletes. If the timer fires, evidence is late, or the broker's
+// confirmation is not recorded.
+import { confirmSends, type Send } from '../../../../db/destination/dead-letters/sends.ts';
 import { fieldsOf } from '../../../../messages/body.ts';
 import type { Query } from '../../../../messages/steps.ts';
 import { deadLetterQueueOf, type ReadQueue } from '../../queue.ts';
+import { recordOlderSends } from '../migrations/sends.ts';
 import { type Due, sendOf } from '../sending/due.ts';
 import { CHECK_SERVICE, type Failed, returnFailed } from '../sending/failed.ts';
 
@@ -17,18 +17,15 @@ const FEWEST_ROUNDS = 3;
 
 export function createOverdueCheck({ kind, queue: own }: ReadQueue, watch: number, rabbitmq: { prefix: string }) {
   return async (letters: readonly Due[], query: Query): Promise<void> => {
-    const [unfinished, finished, failed]: [Send[], Send[], Failed[]] = [[], [], []];
+    const unconfirmed: { due: Due; send: Send }[] = [];
+    const failed: Failed[] = [];
     const results = letters.map((due) => {
-      const { open, isCanary } = due.standing;
-      const saved = fieldsOf(due.saved);
-      const queue = open?.queue ?? String(saved.queue);
+      const { open } = due.standing;
+      const queue = open?.queue ?? String(fieldsOf(due.saved).queue);
       const send = sendOf(due, queue, deadLetterQueueOf(own, rabbitmq, due.letter.queue));
       if (!open) {
-        // Release 1.7.0 saves `following` until it has seen the queue deliver the letter. Otherwise, the `watch` time is over.
-        const { dropsAt } = fieldsOf(saved.following);
-        const dropsAfter = typeof dropsAt === 'number' ? Math.round(dropsAt - Date.now()) : undefined;
-        (saved.following ? unfinished : finished).push({ ...send, dropsAfter, canaryDetour: isCanary ? 0 : undefined });
-        return { due, queue, checkIn: saved.following ? watch + FALLBACK : FALLBACK };
+        unconfirmed.push({ due, send });
+        return { due, queue, checkIn: FALLBACK };
       }
       const overdue = open.age - watch;
       if (overdue > LONGEST_WATCH && open.rounds >= FEWEST_ROUNDS) {
@@ -38,8 +35,11 @@ export function createOverdueCheck({ kind, queue: own }: ReadQueue, watch: numbe
       const untilEnd = Math.min(overdue, LONGEST_WATCH - overdue);
       return { due, queue, checkIn: overdue < 0 ? FALLBACK - overdue : Math.max(FALLBACK, untilEnd) };
     });
-    await adoptSends(query, unfinished, 'queued');
-    await adoptSends(query, finished, 'watching');
+    await recordOlderSends(query, unconfirmed);
+    await confirmSends(
+      query,
+      unconfirmed.map(({ send }) => send),
+    );
     await returnFailed(query, kind, failed);
     for (const { due, ...result } of results) due.resolve(result);
   };

@@ -1,14 +1,5 @@
 // Brings the letters of earlier releases up to date. This needs their bodies and their kinds, so a migration in SQL could not do it.
-import { once } from 'node:events';
-import type { ConsumerPart } from '../../../../consumer/plugin.ts';
-import {
-  findMixedErrors,
-  findUnlocated,
-  type MixedError,
-  NOT_SENT,
-  noteDeaths,
-  restoreErrors,
-} from '../../../../db/destination/dead-letters/older-letters.ts';
+import type { PartContext } from '../../../../consumer/plugin.ts';
 import { readMessages, withLargeBody } from '../../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../../db/pool.ts';
 import { parsedOfKept } from '../../../../messages/body.ts';
@@ -17,35 +8,41 @@ import { foreignDeathOf } from '../../../../messages/foreign-death.ts';
 import { type NotRetried, WHY_NOT_RETRIED } from '../../../../messages/letter-facts.ts';
 import { type Kinds, namesOfForeign } from '../../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../../messages/message.ts';
-import { createTasks, type Task } from '../../../../runtime/tasks.ts';
-import { orphansTask } from '../desk-kind.ts';
+import type { Task } from '../../../../runtime/tasks.ts';
 import { keptLetterOf } from '../kept.ts';
-import { errorOfKept } from './error.ts';
+import { errorOfKept } from '../reading/error.ts';
+import {
+  findMixedErrors,
+  findUnlocated,
+  isCauseSelected,
+  type MixedError,
+  NOT_SENT,
+  noteDeaths,
+  restoreErrors,
+} from './statements.ts';
 
 const AT_ONCE = 500;
-/** An older consumer may still be running, so look again after this many milliseconds. */
-const INTERVAL = 300_000;
 
-export const upgradeLetters: ConsumerPart = async (context) => {
-  const { kinds, pool, logger, isConsuming, onState, stop } = context;
-  onState(undefined);
-  const taskOf = (name: string, upgradeSome: () => Promise<boolean>): Task => ({
+/** Each task goes through the letters once, after the consumer has started. */
+export function migrationTasks({ kinds, pool, isConsuming }: PartContext): Task[] {
+  const taskOf = (name: string, runOnce: Task['runOnce']): Task => ({
     name,
     interval: 1_000,
-    maxBackoff: INTERVAL,
+    maxBackoff: 300_000,
     warning: `the ${name} could not be updated yet`,
-    runOnce: async () => (isConsuming() ? { nextIn: (await upgradeSome()) ? 0 : INTERVAL } : undefined),
+    runOnce: (stop) => (isConsuming() ? runOnce(stop) : undefined),
   });
   let after: MixedError['place'] | undefined;
-  const tasks = createTasks(logger);
-  tasks.start(
-    orphansTask(context),
-    taskOf('queues of older letters', () => locateSome(pool, kinds)),
-    taskOf('errors of older letters', async () => (after = await separateSome(pool, kinds, after)) !== undefined),
-  );
-  if (!stop.aborted) await once(stop, 'abort');
-  await tasks.stop();
-};
+  return [
+    taskOf('queues of older letters', async () => ({ nextIn: (await locateSome(pool, kinds)) ? 0 : Infinity })),
+    taskOf('errors of older letters', async () => {
+      // An operation that selects by cause would lose letters, or gain some, if causes merged while it runs.
+      if (await isCauseSelected(pool)) return { nextIn: 60_000 };
+      after = await separateSome(pool, kinds, after);
+      return { nextIn: after ? 0 : Infinity };
+    }),
+  ];
+}
 
 async function readDeath(pool: Pool, kinds: Kinds, message: KeptMessage) {
   const whole = await withLargeBody(pool, message);

@@ -1,11 +1,11 @@
 // Tells operators about the rejections that release 1.8.0 has discarded. Without a failure transport, some of them are the only trace of a final failure.
-import type { QueueNotice, WebPart } from '../../../apis/web/plugin.ts';
-import { countDiscardedCopies } from '../../../db/destination/dead-letters/queues.ts';
-import type { Pool } from '../../../db/pool.ts';
-import { namesOfForeign } from '../../../messages/message-kind.ts';
-import { shareReading } from '../../../runtime/abort.ts';
-import { counted } from '../../../runtime/progress.ts';
-import { shellWord } from '../../../runtime/shell.ts';
+import type { QueueNotice, WebPart } from '../../../../apis/web/plugin.ts';
+import { countDiscardedCopies } from '../../../../db/destination/dead-letters/queues.ts';
+import type { Pool } from '../../../../db/pool.ts';
+import { namesOfForeign } from '../../../../messages/message-kind.ts';
+import { shareReading } from '../../../../runtime/abort.ts';
+import { counted } from '../../../../runtime/progress.ts';
+import { shellWord } from '../../../../runtime/shell.ts';
 
 const counters = new WeakMap<Pool, () => ReturnType<typeof countDiscardedCopies>>();
 

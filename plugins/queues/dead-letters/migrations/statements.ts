@@ -1,11 +1,11 @@
 // Finds and completes the letters of other programs that earlier releases have stored.
-import { escapeUnicode } from '../../../messages/failure.ts';
-import type { ForeignDeath } from '../../../messages/foreign-death.ts';
-import { bulkOf } from '../../bulk.ts';
-import { type Pool, rowsOf } from '../../pool.ts';
-import { change, ID, type Identified } from '../messages/change.ts';
-import { escapeForeign, writeOrEscape } from '../messages/encoding.ts';
-import { noteDeath, type RestoredError, restoreError } from '../messages/letter-transitions.ts';
+import { escapeUnicode } from '../../../../messages/failure.ts';
+import type { ForeignDeath } from '../../../../messages/foreign-death.ts';
+import { bulkOf } from '../../../../db/bulk.ts';
+import { hasRow, type Pool, rowsOf } from '../../../../db/pool.ts';
+import { change, ID, type Identified } from '../../../../db/destination/messages/change.ts';
+import { escapeForeign, writeOrEscape } from '../../../../db/destination/messages/encoding.ts';
+import { noteDeath, type RestoredError, restoreError } from '../../../../db/destination/messages/letter-transitions.ts';
 
 /** Finds the dead letters of these kinds that lack their queue, because release 1.6.0 or an earlier one has stored them. */
 export async function findUnlocated(pool: Pool, kinds: readonly string[], limit: number): Promise<string[]> {
@@ -32,7 +32,9 @@ export interface MixedError {
   place: [diedAt: string, messageId: string];
 }
 
-// An operation that selects by cause would lose letters, or gain some, if causes merged while it runs.
+export const isCauseSelected = (pool: Pool): Promise<boolean> =>
+  hasRow(pool, `select from ingestion.operations where finished_at is null and filter ? 'cause_key'`);
+
 const MIXED_ERRORS = `
   select message_id as "messageId", revision, error_message as text, json_build_array(died_at::text, message_id) as place,
          (select json_build_object('text', a.error_message, 'diedAt', floor(extract(epoch from a.died_at) * 1000))
@@ -42,7 +44,6 @@ const MIXED_ERRORS = `
     from ingestion.messages m
    where died_at is not null and (died_at, message_id) > ($2::timestamptz, $3::uuid) and (kind = any ($1::text[])) is true
      and (error_message like '% (not retried: %)' or starts_with(error_message, '${NOT_SENT}'))
-     and not exists (select from ingestion.operations where finished_at is null and filter ? 'cause_key')
    order by died_at, message_id limit $4`;
 
 const START = ['-infinity', '00000000-0000-0000-0000-000000000000'];
