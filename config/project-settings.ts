@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Value } from 'typebox/value';
 import { readRunningSettings, ROOT } from '../runtime/data-folder.ts';
-import { readEnvFile } from '../runtime/env-file.js';
+import { readEnvFile } from '../runtime/env-file.ts';
 import type { Config } from './define.ts';
 import { findSetting, resolvePrefixed } from './settings.ts';
 

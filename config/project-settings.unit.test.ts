@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { appendToEnvFile } from '../runtime/env-file.js';
+import { appendToEnvFile } from '../runtime/env-file.ts';
 import { readDotEnv, warningsOfLocalEnv } from './project-settings.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'order-ingestion-env-'));
@@ -74,13 +74,20 @@ const wide = (text: string) => Buffer.from(text, 'utf16le');
 test.each([
   ['little-endian', wide('\ufeffONE=ä\r\nTWO=€я上')],
   ['big-endian', wide('\ufeffONE=ä\r\nTWO=€я上').swap16()],
-  ['without a byte order mark', wide('ONE=ä\r\nTWO=€я上')],
-  ['after UTF-8', Buffer.concat([Buffer.from('ONE=ä\r\n'), wide('TWO=€я上')])],
-  ['before UTF-8', Buffer.concat([wide('\ufeffONE=ä\r\n'), Buffer.from('TWO=€я上')])],
 ])('UTF-16 (%s) is read, and converted before a line is added', (_, bytes) => {
   expect(read(bytes)).toEqual({ values: { ONE: 'ä', TWO: '€я上' }, warnings: [expect.stringContaining('UTF-16')] });
   appendToEnvFile(file, 'THREE=3\n');
   expect(readFileSync(file, 'utf8')).toBe('ONE=ä\r\nTWO=€я上\nTHREE=3\n');
+});
+
+test.each([
+  ['without a byte order mark', wide('ONE=ä\r\nTWO=€я上')],
+  ['after UTF-8', Buffer.concat([Buffer.from('ONE=ä\r\n'), wide('TWO=€я上')])],
+  ['before UTF-8', Buffer.concat([wide('\ufeffONE=ä\r\n'), Buffer.from('TWO=€я上')])],
+])('UTF-16 (%s) is refused with the cause, and the file stays as it is', (_, bytes) => {
+  expect(() => read(bytes)).toThrow(/^\.env mixes UTF-8 and UTF-16, .* as UTF-8$/);
+  expect(() => appendToEnvFile(file, 'THREE=3\n')).toThrow('mixes UTF-8 and UTF-16');
+  expect(readFileSync(file)).toEqual(bytes);
 });
 
 test('a value in Windows-1252 is named, with the advice to save the file as UTF-8', () => {

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Config } from '../config/define.ts';
 import { ADDRESS_FILE, dataFolder } from '../runtime/data-folder.ts';
-import { readEnvFile } from '../runtime/env-file.js';
+import { readEnvFile } from '../runtime/env-file.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import { servicesOf } from '../local/layout.ts';
 import { UserError } from '../local/user-error.ts';

@@ -1,10 +1,10 @@
 // The entry point of every command. Plain JavaScript without dependencies, because it runs before the npm packages are
 // installed.
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { readEnvFile } from '../runtime/env-file.js';
+import util from 'node:util';
 
 const root = resolve(import.meta.dirname ?? '.', '..');
 process.chdir(root);
@@ -15,8 +15,9 @@ if (process.platform === 'win32')
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (major < 20 || (major === 20 && minor < 19))
   fail(`Node ${process.versions.node} is too old. Install 24, or at least 20.19.`);
-// Warnings are dropped here, because the command loads .env again and reports them.
-const env = { ...readEnvFile(join(root, '.env'), (name) => name !== 'LOCAL_DIR').values, ...process.env };
+// This is only for LOCAL_DIR and the settings of npm. The command loads .env again, with our own parser and its warnings.
+const hasDotEnv = statSync('.env', { throwIfNoEntry: false })?.isFile();
+const env = { ...(hasDotEnv && util.parseEnv(new TextDecoder().decode(readFileSync('.env')))), ...process.env };
 
 // Commands that only query a running system use the installed packages as is, to avoid replacing them while in use.
 const installed = packagesOf(join('node_modules', '.package-lock.json'));

@@ -10,7 +10,7 @@ const makefile = readFileSync('Makefile', 'utf8');
 test('in a fresh clone, npm ci runs before a command that needs packages', () => {
   const folder = mkdtempSync(join(tmpdir(), 'order-ingestion-bootstrap-'));
   try {
-    for (const file of ['package.json', 'local/bootstrap.js', 'runtime/env-file.js']) cpSync(file, join(folder, file));
+    for (const file of ['package.json', 'local/bootstrap.js']) cpSync(file, join(folder, file));
     writeFileSync(join(folder, 'package-lock.json'), '{"packages":{"":{},"node_modules/a":{"version":"1.0.0"}}}');
     const npm =
       '#!/bin/sh\nmkdir -p node_modules && cp package-lock.json node_modules/.package-lock.json\necho npm "$@"\n';

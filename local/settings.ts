@@ -7,7 +7,7 @@ import { readDotEnv } from '../config/project-settings.ts';
 import { settingsFor } from '../config/settings.ts';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { dataFolder, GIVEN_BY_LAUNCHER, ROOT } from '../runtime/data-folder.ts';
-import { appendToEnvFile } from '../runtime/env-file.js';
+import { appendToEnvFile } from '../runtime/env-file.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import { type Project, servicesInDocker, servicesOf } from './layout.ts';
 import { UserError } from './user-error.ts';

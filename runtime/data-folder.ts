@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { readEnvFile } from './env-file.js';
+import { readEnvFile } from './env-file.ts';
 
 /** The project root, where commands are run. It contains `ingestion.config.ts` and `.env`. */
 export const ROOT = process.cwd();

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { readDotEnv } from '../../config/project-settings.ts';
 import { outputOf } from '../../local/services/process.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
-import { appendToEnvFile } from '../../runtime/env-file.js';
+import { appendToEnvFile } from '../../runtime/env-file.ts';
 
 export const savedSettings = (folder: string): NodeJS.ProcessEnv => readDotEnv(join(folder, '.env')).values;
 

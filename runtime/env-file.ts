@@ -1,43 +1,42 @@
-// Parses .env files. Node's parser and dotenv cut a password at a #, and silently skip or join lines. This is plain JavaScript with no
-// dependencies, because local/bootstrap.js runs before packages are installed.
+// Parses .env files. Node's parser and dotenv cut a password at a #, and silently skip or join lines.
 import { appendFileSync, chmodSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
+import { ConfigurationError } from './configuration.ts';
 
-/** @typedef {(text: string) => unknown} Warn */
+type Warn = (text: string) => unknown;
 
 /** Matches characters such as a byte order mark or a zero-width space. */
 const INVISIBLE = /\p{Cf}/gu;
 const AT_EDGES = /^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu;
 const ONLY_COMMENT = /^[\s\p{Cf}]*(#|$)/u;
-/** Matches the bytes of a line in little-endian UTF-16, which begins with a byte order mark or an ASCII character. */
-const UTF_16_LINE = /((?=\xff\xfe|.\0)(?:..)*?(?:\n\0|.?$))/s;
 
 /**
  * Returns the variables in a file, which may be missing, and a warning for each suspicious line. Warnings never quote a value.
- * @param {string} file
- * @param {(name: string, value: string) => boolean} [keepsHash] Whether a # in the middle of an unquoted value belongs to it.
- * @returns {{ values: Record<string, string>, warnings: string[] }}
+ * `keepsHash` says whether a # in the middle of an unquoted value belongs to it.
  */
-export function readEnvFile(file, keepsHash = () => true) {
+export function readEnvFile(
+  file: string,
+  keepsHash: (name: string, value: string) => boolean = () => true,
+): { values: Record<string, string>; warnings: string[] } {
   const bytes = bytesOf(file);
-  const lines = decode(bytes).split(/\r*\n|\r/);
-  const found = new Map();
+  const lines = decode(file, bytes).split(/\r*\n|\r/);
+  const found = new Map<string, { value: string; line: number }>();
   const warnings = bytes.includes(0)
     ? [`${basename(file)} contains UTF-16, which Docker Compose cannot read. Save it as UTF-8`]
     : [];
   for (let index = 0; index < lines.length; index += 1) {
     if (ONLY_COMMENT.test(lines[index] ?? '')) continue;
     const line = index + 1;
-    /** @type {Warn} */
-    const warn = (text) => warnings.push(`${basename(file)}, line ${line}: ${text}`);
+    const warn: Warn = (text) => warnings.push(`${basename(file)}, line ${line}: ${text}`);
     const [, left = '', right = ''] = /^([^=]*)=(.*)$/s.exec(lines[index] ?? '') ?? [];
     const name = /^\s*(?:export\s+)?([\p{L}\w.:-]+)\s*$/u.exec(left.replaceAll(INVISIBLE, ''))?.[1];
     if (name === undefined) {
       warn('it is ignored. Write NAME=value, or begin a comment with #');
       continue;
     }
-    /** Warns about this variable. An unusual name is left out, because it may be a fragment of a multiline secret. @type {Warn} */
-    const doubt = (text) => warn(`${/^[A-Z][A-Z\d_]*$/.test(name) ? name : 'the variable'} ${text}`);
+    /** Warns about this variable. An unusual name is left out, because it may be a fragment of a multiline secret. */
+    const doubt: Warn = (text) => warn(`${/^[A-Z][A-Z\d_]*$/.test(name) ? name : 'the variable'} ${text}`);
     const rest = [right.replace(/^[\s\p{Cf}]+/u, ''), ...lines.slice(line)].join('\n');
     const quoted = /^['"`]/.test(rest) ? readQuoted(rest, doubt) : undefined;
     const value = quoted?.value ?? readUnquoted(right, doubt, (text) => keepsHash(name, text));
@@ -57,11 +56,8 @@ export function readEnvFile(file, keepsHash = () => true) {
   return { values: Object.fromEntries([...found].map(([name, { value }]) => [name, value])), warnings };
 }
 
-/**
- * Reads the value at the beginning of `text`, which is the rest of the file. Returns undefined if its quote is not closed.
- * @param {string} text @param {Warn} doubt
- */
-function readQuoted(text, doubt) {
+/** Reads the value at the beginning of `text`, which is the rest of the file. Returns undefined if its quote is not closed. */
+function readQuoted(text: string, doubt: Warn) {
   const quote = text.charAt(0);
   const [, first, after = ''] = new RegExp(`^.([^${quote}]*)${quote}([^\n]*)`).exec(text) ?? [];
   const isClean = ONLY_COMMENT.test(after);
@@ -86,8 +82,7 @@ function readQuoted(text, doubt) {
   return { value: quote === '"' ? value.replaceAll('\\n', '\n') : value, extraLines };
 }
 
-/** @param {string} text @param {Warn} doubt @param {(value: string) => boolean} keepsHash */
-function readUnquoted(text, doubt, keepsHash) {
+function readUnquoted(text: string, doubt: Warn, keepsHash: (value: string) => boolean): string {
   let value = text.replace(/\s#.*/s, '').replaceAll(AT_EDGES, '');
   if (value.includes('#')) {
     const isKept = !/#.*\s/.test(value) && keepsHash(value);
@@ -101,29 +96,27 @@ function readUnquoted(text, doubt, keepsHash) {
   return value;
 }
 
-/** Treats a directory as an empty file, because Python projects often have a .env directory. @param {string} file */
-const bytesOf = (file) => (existsSync(file) && !statSync(file).isDirectory() ? readFileSync(file) : Buffer.alloc(0));
+/** Treats a directory as an empty file, because Python projects often have a .env directory. */
+const bytesOf = (file: string): Buffer =>
+  existsSync(file) && !statSync(file).isDirectory() ? readFileSync(file) : Buffer.alloc(0);
 
-/** Windows PowerShell writes UTF-16, even when appending to a UTF-8 file, so each line can have its own encoding. @param {Buffer} bytes */
-function decode(bytes) {
-  const raw = bytes.toString('latin1');
-  if (/^(\xfe\xff|\0)/.test(raw)) return new TextDecoder('utf-16be').decode(bytes);
-  return raw
-    .split(UTF_16_LINE)
-    .map((part, index) => new TextDecoder(index % 2 === 0 ? 'utf-8' : 'utf-16le').decode(Buffer.from(part, 'latin1')))
-    .join('');
+/** Windows PowerShell writes UTF-16 with a byte order mark. If it has appended to a file in UTF-8, no encoding fits, and this throws. */
+function decode(file: string, bytes: Buffer): string {
+  const text = legacyHookDecode(bytes, 'utf-8');
+  // A file in UTF-16 has no two ASCII letters in a row, unless a line in UTF-8 was appended.
+  if (text.includes('\0') || (bytes.includes(0) && /\w{2}=/.test(bytes.toString('latin1'))))
+    throw new ConfigurationError(
+      `${basename(file)} mixes UTF-8 and UTF-16, as after >> in Windows PowerShell, or lacks a byte order mark. Write it again as UTF-8`,
+    );
+  return text;
 }
 
-/**
- * Adds lines to a file, converts it from UTF-16 if necessary, and makes it readable by its owner only.
- * @param {string} file
- * @param {string} lines
- */
-export function appendToEnvFile(file, lines) {
+/** Adds lines to a file, converts it from UTF-16 if necessary, and makes it readable by its owner only. */
+export function appendToEnvFile(file: string, lines: string): void {
   if (statSync(file, { throwIfNoEntry: false })?.isFile()) chmodSync(file, 0o600);
   if (lines === '') return;
   const bytes = bytesOf(file);
-  const text = decode(bytes);
+  const text = decode(file, bytes);
   if (bytes.includes(0)) writeFileSync(file, text);
   appendFileSync(file, `${text === '' || text.endsWith('\n') ? '' : '\n'}${lines}`, { mode: 0o600 });
 }
