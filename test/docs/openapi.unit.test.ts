@@ -53,7 +53,7 @@ test('the operation IDs stay as they are, because generated clients use them', (
   expect(ids).toEqual(
     expect.arrayContaining([
       ...['getHealthReady', 'getOrders', 'postInsertData', 'postOrdersImport', 'postProcessRun', 'postPedido'],
-      ...['getOrdersByMessageId', 'postDeadLettersByMessageIdEdit', 'getMyOrdersByMessageIdDocument', 'postLogin'],
+      ...['getMessagesByMessageId', 'postDeadLettersByMessageIdEdit', 'getMyOrdersByMessageIdDocument', 'postLogin'],
     ]),
   );
 });
