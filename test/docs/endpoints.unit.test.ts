@@ -24,7 +24,9 @@ function endpointsIn(text: string): string[] {
 test('documents only name endpoints that exist', async () => {
   // Swagger UI and the feed are not part of the document, nor is the route of the example kind.
   const there = [...(await documentedEndpoints()), 'GET /docs', 'GET /ws', 'POST /readings'];
-  const named = documents.flatMap((document) =>
+  // The changelog also names endpoints that are gone.
+  const current = documents.filter(({ path }) => path !== 'CHANGELOG.md');
+  const named = current.flatMap((document) =>
     codeOf(document).flatMap((code) => endpointsIn(code).map((endpoint) => `${document.path}: ${endpoint}`)),
   );
   expect(named).toContain('demo/README.md: POST /v0/process/run');
