@@ -34,9 +34,9 @@ const HAS_OLDER_NAME = `(application_name = '${UNNUMBERED_SESSION}'
  * one still has sessions, which have been silent since then. We only see those times for sessions of our own role.
  */
 const LISTED = `
-  select process || case when seen_at <= now() - ttl then format(' (not responding, but still connected with backend %s)', pids) else '' end as name
+  select process || case when seen_at <= now() - ttl then format(' (not responding, but still connected: backend %s)', pids) else '' end as name
     from ingestion.processes, (select interval '${PRESENCE_TTL} ms' as ttl) constants,
-         lateral (select string_agg(pid::text, ' and ' order by pid) as pids from ${SESSIONS} and $1 and ${HAS_OLDER_NAME}
+         lateral (select string_agg(pid::text, ', ' order by pid) as pids from ${SESSIONS} and $1 and ${HAS_OLDER_NAME}
                      and starts_with(application_name, split_part(process, ' ', 1))
                      and (state_change < seen_at + ttl) is not false) silent
    where seen_at > now() - ttl or pids is not null order by process`;

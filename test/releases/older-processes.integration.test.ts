@@ -80,7 +80,7 @@ test.each([
   const { rows } = await frozen.query<{ pid: number }>('select pg_backend_pid() as pid');
   await query(`${listOlderProcess(`${role} on a:1`)}; ${EXPIRE}`);
   await expect(migrate()).rejects.toMatchObject(
-    naming(`${role} on a:1 (not responding, but still connected with backend ${rows[0]?.pid})`),
+    naming(`${role} on a:1 (not responding, but still connected: backend ${rows[0]?.pid})`),
   );
   await query(`select pg_terminate_backend(${rows[0]?.pid}, ${LONGEST_WAIT})`);
   await migrate();

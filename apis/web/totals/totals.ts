@@ -116,7 +116,7 @@ export async function feedTotalsTask(options: {
     interval: INTERVAL,
     restFactor: REST,
     maxBackoff: 5_000,
-    warning: 'the destination database is unavailable, totals are stale; trying again',
+    warning: 'the destination database is not ready, totals are stale; trying again',
     async runOnce() {
       const before = state;
       const began = performance.now();
