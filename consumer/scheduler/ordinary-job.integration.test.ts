@@ -234,9 +234,7 @@ describe('an idle consumer', () => {
       (await checkForWork(pool, before)).due.filter((name) => [CONFIGS_WAKE_UP, SERVER_WAKE_UP].includes(name));
     expect(await changes(first)).toEqual([]);
     expect(await changes({ ...first, signs: first.signs.with(1, 'another start') })).toEqual([SERVER_WAKE_UP]);
-    await pool.query(
-      `insert into ingestion.processes (id, process, has_broker, lanes, seen_at) values (gen_random_uuid(), 'old', false, '{}', now())`,
-    );
+    await pool.query(`insert into ingestion.configs values (gen_random_uuid(), '{"kinds":[]}')`);
     expect(await changes(first)).toEqual([CONFIGS_WAKE_UP]);
   });
 

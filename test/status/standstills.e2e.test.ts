@@ -79,9 +79,7 @@ test('work that no process is going to take is a problem, wherever it waits', as
   }
   // An operation whose process hangs.
   const id = '00000000-0000-4000-8000-000000000001';
-  const holder = await pool.connect();
-  onTestFinished(() => holder.release(true));
-  await holder.query(`select pg_advisory_lock(hashtextextended('operation ${id}', 0))`);
+  await pool.query(`insert into ingestion.locks values ('operation ${id}', gen_random_uuid(), 'infinity')`);
   await pool.query(
     `insert into ingestion.operations (id, act, actor, filter, total) values ($1, 'discard', 'ada', '{}', 1)`,
     [id],
