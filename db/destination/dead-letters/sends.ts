@@ -167,6 +167,14 @@ export async function confirmSends(query: Query, sends: readonly Send[]): Promis
   if (sends.length > 0) await query(CONFIRM, CONFIRMED_SENDS.values(sends));
 }
 
+const CONFIRM_LATE = `
+  update ingestion.letter_sends s set state = 'queued', sent_at = now() from ${KEYS.unnest()} where ${HAS_KEY} and s.state = 'sending'`;
+
+/** Starts the watch of letters whose attempt shows that the broker has taken them, although `confirmSends` has failed. */
+export async function confirmLate(query: Query, sends: readonly SendKey[]): Promise<void> {
+  if (sends.length > 0) await query(CONFIRM_LATE, KEYS.values(sends));
+}
+
 const WITHDRAW = `
   with withdrawn as (delete from ingestion.letter_sends s using ${KEYS.unnest()} where ${HAS_KEY} and s.state = 'sending')
   update ingestion.sent_letters s set cycle = 0, retried_at = null

@@ -1,6 +1,6 @@
 // A sent letter keeps a timer in the scheduler, which the end of its watch deletes. If the timer fires, evidence is late, or the broker's
 // confirmation is not recorded.
-import { confirmSends, type Send } from '../../../../db/destination/dead-letters/sends.ts';
+import { confirmLate, type Send } from '../../../../db/destination/dead-letters/sends.ts';
 import { fieldsOf } from '../../../../messages/body.ts';
 import type { Query } from '../../../../messages/steps.ts';
 import { deadLetterQueueOf, type ReadQueue } from '../../queue.ts';
@@ -36,7 +36,7 @@ export function createOverdueCheck({ kind, queue: own }: ReadQueue, watch: numbe
       return { due, queue, checkIn: overdue < 0 ? FALLBACK - overdue : Math.max(FALLBACK, untilEnd) };
     });
     await recordOlderSends(query, unconfirmed);
-    await confirmSends(
+    await confirmLate(
       query,
       unconfirmed.map(({ send }) => send),
     );
