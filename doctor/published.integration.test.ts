@@ -6,6 +6,7 @@ import { Client } from '../db/client.ts';
 import { copyOf } from '../messages/source-table.ts';
 import { createDatabase, queryOnce } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import { readDump } from '../test/releases/restore.ts';
 import { messagesOf, NOWHERE } from './complaints.fixture.ts';
 import { runDoctor } from './doctor.ts';
 
@@ -46,4 +47,16 @@ test('a statement that takes several seconds does not hide what is wrong with a 
   await eventually(async () => expect(await queryOnce(url, waiting)).toHaveLength(1));
   await client.query('commit');
   expect(messagesOf(await examining)).toContain('public.forgotten is not attached');
+});
+
+test('a source database that needs a migration is one problem, which names the command and the role', async () => {
+  const { url, drop } = await createDatabase();
+  onTestFinished(drop);
+  await queryOnce(url, readDump('1.2.0').sql('billing'));
+  const tables = { invoices: { kind: copyOf(), deletes: 'keep' as const } };
+  const findings = await runDoctor(NOWHERE, defineConfig({ sources: { shop: { port: 8010, url, tables } } }));
+  const found = findings.filter(({ check }) => check === 'tables' || check === 'attachment');
+  expect(found.filter(({ subject }) => subject === 'source shop')).toMatchObject([
+    { status: 'problem', message: expect.stringMatching(/As role \w+, run: order-ingestion attach/) as string },
+  ]);
 });

@@ -4,7 +4,7 @@ import type { Database } from '../../../db/pool.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { OUR_SCHEMA, ownTable } from '../identity.ts';
 import { IS_INSTALLED, LISTS } from '../own-objects.ts';
-import { askSource, preparedAs, sourceHas } from '../server.ts';
+import { askSource, sourceHas } from '../server.ts';
 
 /** Selects the column `n` of each change list that numbers its entries with a sequence. */
 export const OLD_LISTS = `select attrelid, attnum from pg_attribute where attrelid in (${LISTS}) and attname = 'n' and attidentity <> ''`;
@@ -31,10 +31,7 @@ const WITHOUT_INVENTORY = `
 
 /** Says how to migrate the database, with no trailing period. Resolves with undefined if it needs no migration. Needs no permissions. */
 export async function adviseMigration(client: Database): Promise<string | undefined> {
-  const [signs] = await askSource<{ owner: string; isOld: boolean; mayLackInventory: boolean | null }>(client, {
-    ...preparedAs(client, 'find_old_form'),
-    text: SIGNS,
-  });
+  const [signs] = await askSource<{ owner: string; isOld: boolean; mayLackInventory: boolean | null }>(client, SIGNS);
   if (!signs) return undefined;
   if (!signs.isOld && !(signs.mayLackInventory && (await sourceHas(client, WITHOUT_INVENTORY)))) return undefined;
   return (
