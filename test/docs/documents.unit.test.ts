@@ -25,8 +25,6 @@ import {
 const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
 const makefile = read('Makefile');
 const targets = [...makefile.matchAll(/^([a-z][a-z_-]*):.*## /gm)].map(([, name = '']) => name);
-const benchmarks = /^BENCHMARKS := (.*)$/m.exec(makefile)?.[1]?.split(' ') ?? [];
-targets.push(...benchmarks.map((name) => `bench-${name}`));
 const settings = new Map(
   Object.entries(KNOWN_SETTINGS).map(([name, schema]) => [name, String((schema as { default?: unknown }).default)]),
 );

@@ -34,7 +34,7 @@ async function restore(release = '1.8.0', database = 'tenants') {
     migrate: (at = url) => prepareDestination(at, new Map(), silent),
     isUpgraded: async () =>
       (await query(`select from ingestion.store_format where format = ${FORMAT.format}`)).length > 0,
-    async connect(name: string) {
+    connect: async (name: string) => {
       const client = new pg.Client({ connectionString: url, application_name: name }).on('error', () => undefined);
       await client.connect();
       onTestFinished(() => client.end());

@@ -24,7 +24,7 @@ const ICONS = {
   stopped: 'alert',
   different: 'alert',
 };
-const isWrong = (/** @type {SourceBalance} */ { verdict = 'moving' }) => ICONS[verdict] === 'alert';
+const isWrong = (/** @type {SourceBalance} */ { verdict }) => ICONS[verdict] === 'alert';
 /** The reasons for a stopped table that have their own translation. Any other reason is shown as a generic failure. */
 const PROBLEMS = /** @type {const} */ ([
   'unusable',
