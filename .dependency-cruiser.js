@@ -78,6 +78,7 @@ export default {
   options: {
     exclude: ['node_modules', '^(\\.local|coverage|dist|site/dist)/'],
     tsConfig: { fileName: 'tsconfig.json' },
+    enhancedResolveOptions: { exportsFields: ['exports'], conditionNames: ['import', 'node', 'default'] },
     tsPreCompilationDeps: true,
     detectJSDocImports: true,
     skipAnalysisNotInRules: true,

@@ -101,7 +101,7 @@ export function writeRunning(
     ...Object.fromEntries(saved),
     [STRICT_VARIABLE]: '1',
   };
-  const lines = Object.entries(settings).map(([name, value = '']) => `${name}='${value.replaceAll("'", '%27')}'\n`);
+  const lines = Object.entries(settings).map(([name, value]) => `${name}='${value.replaceAll("'", '%27')}'\n`);
   writeFileSync(join(folder, ADDRESS_FILE), lines.join(''), { mode: 0o600 });
   return settings;
 }

@@ -25,6 +25,7 @@ import {
 const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
 const makefile = read('Makefile');
 const targets = [...makefile.matchAll(/^([a-z][a-z_-]*):.*## /gm)].map(([, name = '']) => name);
+const benchmarks = /^BENCHMARKS := (.*)$/m.exec(makefile)?.[1]?.split(' ') ?? [];
 const settings = new Map(
   Object.entries(KNOWN_SETTINGS).map(([name, schema]) => [name, String((schema as { default?: unknown }).default)]),
 );
@@ -76,9 +77,11 @@ test.each(
 
 describe.each(documents.map((document) => [document.path, document] as const))('%s', (_, document) => {
   const code = codeOf(document);
+  // The changelog names what is gone.
+  const current = document.path === 'CHANGELOG.md' ? { ...document, text: '' } : document;
 
   test('names make targets and npm scripts that exist', () => {
-    const text = code.join('\n');
+    const text = codeOf(current).join('\n');
     const made = [...text.matchAll(/\bmake ([a-z_-]+)/g)].map(([, name = '']) => name);
     expect(made.filter((name) => !targets.includes(name) && name !== 'help')).toEqual([]);
     const chosen = [...text.matchAll(/\bWHAT=([a-z-]+)/g)].map(([, name = '']) => name);
@@ -101,7 +104,7 @@ describe.each(documents.map((document) => [document.path, document] as const))('
 
   test('names variables that exist', () => {
     // TypeScript blocks may use the variables of the reader's application.
-    const text = codeOf(document, 'ts').join('\n');
+    const text = codeOf(current, 'ts').join('\n');
     const variables = [...text.matchAll(/(?<![\w./"'<$-])[A-Z][A-Z0-9]*_[A-Z0-9_]+(?![\w'(])/g)].map(([name]) => name);
     const explainsOldNames = ABOUT_ORDERS.test(document.path) || document.path === 'docs/troubleshooting.md';
     const isOld = (name: string) => explainsOldNames && /^(ENDPUT|STOREFRONT|ORDER)_/.test(name);

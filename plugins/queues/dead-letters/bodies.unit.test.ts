@@ -9,7 +9,6 @@ import { matchOf } from '../../../messages/fields/search.ts';
 import { jsonTextOf, viewOf } from '../../../messages/fields/view.ts';
 import { matcherOf, readWhere } from '../../../messages/fields/where.ts';
 import { envelopeOf } from '../../../messages/incoming.ts';
-import type { AnyKind } from '../../../messages/message-kind.ts';
 import { joinProperties } from '../../../rabbitmq/raw-properties.ts';
 import { applyChanges, draftOf, letterIn } from './editing/edit.ts';
 import { redirect } from './editing/redirect.ts';
@@ -27,7 +26,7 @@ function letter(
   properties = {},
   { hide, headers = {} }: { hide?: string[]; headers?: Record<string, string> } = {},
 ) {
-  const kind = deadLettersOf('billing.dlq', { ...(hide && { hide }) }) as unknown as AnyKind;
+  const kind = deadLettersOf('billing.dlq', { ...(hide && { hide }) });
   const [kinds, named, bytes] = [new Map([[kind.name, kind]]), { messageId, kind: kind.name }, Buffer.from(body)];
   const rawProperties = joinProperties({}).toString('base64');
   const metadata = { headers, properties, rawProperties, death: { queue: 'billing', hashes: {} } };
