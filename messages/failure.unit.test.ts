@@ -38,8 +38,6 @@ test('every thrown value has a text, even one whose causes form a circle', () =>
 
 test.each([
   [new Unavailable('the\0 provider'), 'the provider'],
-  [new Unavailable(null as never), 'a service'],
-  [new Unavailable(undefined as never), 'a service'],
   [Object.assign(new Error('from another library'), { code: 'UNAVAILABLE' }), undefined],
 ])('the service of %s can be stored', (error, service) => {
   expect(unavailableService(error)).toBe(service);

@@ -5,13 +5,14 @@ import { expect, test } from 'vitest';
 import { WRITES } from './changes.fixture.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const NOT_SHIPPED = /^(\..*|node_modules|dist|coverage|bench|test|.*\.(test|fixture)\.[jt]s)$/;
+/** Migrations run once, so they need no transition. */
+const EXEMPT = /^(\..*|node_modules|dist|coverage|bench|test|migrations|.*\.(test|fixture)\.[jt]s)$/;
 const COMMENT = /^\s*(\/\/|\/?\*).*/gm;
 
 const sourcesIn = (folder: string): string[] =>
   readdirSync(join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = folder + entry.name;
-    if (NOT_SHIPPED.test(entry.name)) return [];
+    if (EXEMPT.test(entry.name)) return [];
     return entry.isDirectory() ? sourcesIn(`${path}/`) : /\.[jt]s$/.test(path) ? path : [];
   });
 
