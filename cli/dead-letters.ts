@@ -127,7 +127,7 @@ reading('show [id]', 'shows a dead letter, or the newest one that matches, with 
 
 reading(
   'export [ids...]',
-  'prints a line of JSON for each dead letter, newest first, with its data in body, or in body_base64 if that is not JSON',
+  "prints a line of JSON for each dead letter, newest first, with its data in body, or in body_base64 if that is not JSON. The payload of another program's letter is in body.received.bytes, as Base64",
 ).action((ids: string[], options: FilterOptions & WebOptions) =>
   inTerminal(options, async (terminal) => (await letters()).exportLetters(terminal, ids, options)),
 );

@@ -17,6 +17,7 @@ import { delaysOf, policiesOf } from '../messages/retries.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import { LOG_SCHEMA, LOG_STORE } from '../db/attempt-log/postgres.ts';
 import { DESTINATION_SCHEMA, destinationStore, OLDEST_DESTINATION } from '../db/destination/prepare.ts';
+import { refuseOlderProcesses } from '../db/destination/upgrade.ts';
 import { addressOf } from '../local/services/node-program.ts';
 import { requireFullEdition } from '../runtime/edition.ts';
 import { inTime } from '../runtime/abort.ts';
@@ -153,6 +154,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
         store: destinationStore(kinds),
         oldest: OLDEST.destination,
         whenConnected: (client) => checkCopies(report, client, { kinds, sources }),
+        whenPending: refuseOlderProcesses,
         whenReady: async (client) => {
           if (!(await checkSchema(report, client, DESTINATION_SCHEMA)) || !hasConfig) return;
           await checkTables(report, client, kinds, tables);

@@ -30,6 +30,8 @@ export interface Database {
   isSource?: boolean;
   /** Extra checks that run once the server is known to be usable, even if migrations are pending. */
   whenConnected?: (client: pg.Client) => Promise<void>;
+  /** Called if migrations are pending. Rejects with a `CodedError` if they cannot run yet. */
+  whenPending?: (client: pg.Client) => Promise<void>;
   /** Called if no migration is pending. */
   whenReady?: (client: pg.Client) => Promise<void>;
 }
@@ -66,8 +68,10 @@ export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, data
     await database.whenConnected?.(client);
     if (!store) return await whenReady?.(client);
     const steps = await store.findSteps(client);
-    if (steps.length > 0) await checkSteps(report, client, steps, env);
-    else {
+    if (steps.length > 0) {
+      await checkSteps(report, client, steps, env);
+      await database.whenPending?.(client);
+    } else {
       await requireColumns(client, store.schemaFile);
       report.ok('migrations', 'the tables are up to date');
       await whenReady?.(client);

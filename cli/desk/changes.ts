@@ -5,6 +5,7 @@ import type { Static } from 'typebox';
 import { titleOfSource } from '../../messages/source-title.ts';
 import { EXIT } from './client.ts';
 import type { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
+import type { LetterDraft } from '../../apis/web/dead-letters/editor.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { WaitOptions } from '../web-command.ts';
 import { flagsFor } from './foreign-letter.ts';
@@ -143,6 +144,19 @@ export interface EditOptions extends WaitOptions {
   queue?: string;
 }
 
+/** A file is in UTF-8, or else in the character set of its letter, as `show --original` writes it. */
+async function readText(name: string, bytes: Buffer, readDraft?: () => Promise<LetterDraft>): Promise<string> {
+  const { decodeText } = await import('../../messages/charsets.ts');
+  const text = decodeText(bytes);
+  if (text !== undefined && !text.slice(0, 2).includes('\0')) return text;
+  const { charset, refusal } = (await readDraft?.()) ?? {};
+  if (refusal) throw mistake(`The body cannot be edited, because ${refusal}.`);
+  const asDeclared = charset === undefined ? undefined : decodeText(bytes, charset);
+  if (asDeclared === undefined || asDeclared.slice(0, 2).includes('\0'))
+    throw mistake(`${name} is not UTF-8. Save it as UTF-8, even if the letter has another character set.`);
+  return asDeclared;
+}
+
 /** Reads the new body from `file`, or from stdin if `file` is `-`. */
 export async function editLetter(
   terminal: Terminal,
@@ -155,11 +169,9 @@ export async function editLetter(
   if ((file ?? headers ?? queue) === undefined) throw mistake('Pass a file with the new body.');
   const bytes = file === undefined ? undefined : await (file === '-' ? buffer(process.stdin) : readFile(file));
   const name = file === '-' ? 'The input' : String(file);
-  const { decodeText } = await import('../../messages/charsets.ts');
-  const text = bytes && decodeText(bytes);
-  if (bytes && (text === undefined || text.slice(0, 2).includes('\0')))
-    throw mistake(`${name} is not UTF-8. Save it as UTF-8, even if the letter has another character set.`);
   const letter = await terminal.web.get<LetterDetails>(path);
+  const readDraft = () => terminal.web.get<LetterDraft>(`${path}/draft`);
+  const text = bytes && (await readText(name, bytes, letter.sends_back ? readDraft : undefined));
   const { cycle = letter.cycle } = options;
   let edit: string;
   if (letter.sends_back) {

@@ -37,3 +37,15 @@ test.each([
 test('a file in another character set is refused with the remedy', async () => {
   await expect(edit(Buffer.from(BODY, 'latin1'), { sends_back: true })).rejects.toThrow('Save it as UTF-8');
 });
+
+test.each([
+  ['windows-1252', Buffer.from(BODY, 'latin1')],
+  ['utf-16be', Buffer.from(BODY, 'utf16le').swap16()],
+])('a file in the character set of its letter, %s, is read as that', async (charset, bytes) => {
+  expect(await edit(bytes, { sends_back: true, charset })).toBe(JSON.stringify({ cycle: 0, changes: { text: BODY } }));
+});
+
+test('the original of a letter that cannot be edited is refused with that reason', async () => {
+  const letter = { sends_back: true, refusal: 'it is compressed' };
+  await expect(edit(Buffer.from([0x1f, 0x8b]), letter)).rejects.toThrow('cannot be edited, because it is compressed');
+});

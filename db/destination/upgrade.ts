@@ -25,6 +25,9 @@ export class OlderProcessError extends CodedError {
 export const hasOlderFormat = (database: Database): Promise<boolean> =>
   hasRow(database, 'select from ingestion.store_format where format < $1', [FORMAT.format]);
 
+const needsUpgrade = async (client: pg.Client): Promise<boolean> =>
+  (await relationExists(client, 'ingestion.store_format')) ? hasOlderFormat(client) : hasTablesInPublic(client);
+
 const SESSIONS = `pg_stat_activity where datname = current_database()`;
 const HAS_OLDER_NAME = `(application_name = '${UNNUMBERED_SESSION}'
   or substring(application_name from '^(?:consumer|web: tasks) \\(format (\\d{1,4})\\)$')::int < ${FORMAT.format})`;
@@ -45,25 +48,22 @@ const UNLISTED = `
   select format('%s at %s (backend %s)', split_part(application_name, ':', 1), coalesce(host(client_addr), 'an unknown address'), pid) as name
     from ${SESSIONS} and application_name = any ($1) order by pid`;
 
-/** Throws an `OlderProcessError` if the query finds a process. */
-async function refuseFound(client: pg.Client, text: string, value: unknown): Promise<void> {
-  const found = await rowsOf<{ name: string }>(client, text, [value]);
+/** Rejects with an `OlderProcessError` if the database has an older format, and older processes use it. */
+export async function refuseOlderProcesses(client: pg.Client): Promise<void> {
+  if (!(await needsUpgrade(client))) return;
+  // A pooler's sessions keep the name of their last client, even after it has gone.
+  const trustsSessions = !isShared(client);
+  const found = (await relationExists(client, 'ingestion.processes'))
+    ? await rowsOf<{ name: string }>(client, LISTED, [trustsSessions])
+    : await rowsOf<{ name: string }>(client, UNLISTED, [UNLISTED_SESSIONS]);
   if (found.length > 0) throw new OlderProcessError(found.map(({ name }) => name));
 }
 
-/**
- * Begins each transaction of migrations. If the database has an older format, it rejects with an `OlderProcessError` while older processes
- * use it, and otherwise keeps them from joining until the commit.
- */
+/** Begins each transaction of migrations. Rejects like `refuseOlderProcesses`, and otherwise keeps older processes from joining until the commit. */
 export async function beginUpgrade(client: pg.Client): Promise<void> {
-  const hasFormat = await relationExists(client, 'ingestion.store_format');
-  if (!(await (hasFormat ? hasOlderFormat(client) : hasTablesInPublic(client)))) return;
-  if (!(await relationExists(client, 'ingestion.processes'))) return refuseFound(client, UNLISTED, UNLISTED_SESSIONS);
-
-  // A pooler's sessions keep the name of their last client, even after it has gone.
-  const trustsSessions = !isShared(client);
   // The first check takes no lock, so waiting does not disturb the older processes. The second one sees those that have just joined.
-  await refuseFound(client, LISTED, trustsSessions);
+  await refuseOlderProcesses(client);
+  if (!(await relationExists(client, 'ingestion.processes')) || !(await hasOlderFormat(client))) return;
   await client.query('lock table ingestion.processes in exclusive mode');
-  await refuseFound(client, LISTED, trustsSessions);
+  await refuseOlderProcesses(client);
 }

@@ -2,6 +2,7 @@ import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { prepareDestination } from '../../db/destination/prepare.ts';
+import { complaints, messagesOf } from '../../doctor/complaints.fixture.ts';
 import { defineConfig, defineKind, outcome, sendIn, startConsumer, startWeb, Type } from '../../index.ts';
 import { freePort } from '../../local/services/ports.ts';
 import { runMigrations } from '../../plugins/preset/migrate.ts';
@@ -68,6 +69,14 @@ test('the command migrate names an older process once, and continues when that h
   await migrating;
   expect(await isUpgraded()).toBe(true);
   expect(warnings()).toHaveLength(1);
+});
+
+test('doctor reports the older process that holds the upgrade up', async () => {
+  const { url, query } = await restore();
+  await query(listOlderProcess('consumer on a:1'));
+  expect(messagesOf(await complaints({ DESTINATION_DATABASE_URL: url }, 'destination database'))).toContain(
+    'an older version uses the database: consumer on a:1.',
+  );
 });
 
 test.each([

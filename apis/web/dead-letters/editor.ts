@@ -21,6 +21,7 @@ export type LetterChanges = Static<typeof LetterChanges>;
 
 export const LetterDraft = named('LetterDraft', {
   text: nullable(Type.String(), 'The body, without hidden values. Null if it cannot be edited.'),
+  charset: Type.Optional(Type.String({ description: 'The character set that the letter declares.' })),
   refusal: nullable(Type.String(), 'Why the body cannot be edited.'),
   headers: Type.Record(Type.String(), Type.String(), { description: 'The headers that can be edited.' }),
   queues: Type.Array(Type.String(), { description: 'Where it can be sent. Empty without the management API.' }),

@@ -259,7 +259,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
         throw new ApiError(
           404,
           'BODY_HIDDEN',
-          'Its kind hides fields, which the original would show. Download the body instead.',
+          'Its kind hides fields, which the original would show. Download the body instead, as show --body does.',
         );
       const shownBody = withoutHidden(kinds, letter, body);
       const bytes = part === 'body' ? shownBody : originalOf(splitBody(messageId, shownBody).received);

@@ -21,6 +21,7 @@ const SIGNED_TOKEN = /^eyJ[\w-]+(\.[\w-]*){2,4}$/;
 interface Editable {
   bytes: Buffer;
   text: string;
+  charset: string | undefined;
   /** The properties that declare its character set. */
   properties: QueueDelivery['properties'];
 }
@@ -48,20 +49,21 @@ function editableOf(kind: AnyKind, letter: KeptLetter, envelope: unknown): Edita
   const { data } = fieldsOf(withDecodedBody(kind, envelope));
   if (kind.hide && (typeof data !== 'object' || !isDeepStrictEqual(fieldsOf(decodeJson(text)).data, data)))
     return 'its kind hides fields, so only plain JSON can be edited';
-  return { bytes, text, properties };
+  return { bytes, text, charset, properties };
 }
 
 export function draftOfBody(
   kind: AnyKind,
   letter: KeptLetter,
   envelope: unknown,
-): Pick<LetterDraft, 'text' | 'refusal'> {
+): Pick<LetterDraft, 'text' | 'charset' | 'refusal'> {
   const body = editableOf(kind, letter, envelope);
   if (typeof body === 'string') return { text: null, refusal: body };
+  const editable = { refusal: null, ...(body.charset !== undefined && { charset: body.charset }) };
   if (kind.hide)
-    return { text: writeJson(fieldsOf(hideInBody(kind.hide, withDecodedBody(kind, envelope))).data), refusal: null };
+    return { ...editable, text: writeJson(fieldsOf(hideInBody(kind.hide, withDecodedBody(kind, envelope))).data) };
   const shown = hideCredentials(withBody(envelope, { format: 'text', text: body.text, bytes: body.bytes.length }));
-  return { text: String(fieldsOf(receivedOf(shown)).text), refusal: null };
+  return { ...editable, text: String(fieldsOf(receivedOf(shown)).text) };
 }
 
 /** Throws a `BodyError` if the edit is not allowed. */
@@ -77,7 +79,7 @@ export function editedBytes(kind: AnyKind, letter: KeptLetter, envelope: unknown
   if ('error' in decoded) {
     if ('data' in decodeJson(body.text)) throw new BodyError(`the body was JSON, but now ${decoded.error}`);
   } else if (fieldsOf(decoded.data).message_id === fieldsOf(envelope).message_id) {
-    throw new BodyError('the text is our envelope. Give only the body that the service should receive');
+    throw new BodyError('the text is our envelope. Give only its field data, which the service should receive');
   } else if (kind.hide) {
     const edited = { data: withSpellings(decoded.data, text) };
     return encode(body, writeJson(fieldsOf(restoreHidden(kind.hide, edited, withDecodedBody(kind, envelope))).data));
