@@ -1,6 +1,6 @@
 import { defineConfig } from 'vitest/config';
 import { MIN_TIMEOUT_VARIABLE } from './runtime/response-timeout.ts';
-import { AT_ONCE, STEADY_WORKERS } from './test/harness/at-once.ts';
+import { AT_ONCE, QUICK_AT_ONCE } from './test/harness/at-once.ts';
 import { LongestFirst } from './test/runners/longest-first.ts';
 
 const ANYWHERE =
@@ -33,14 +33,19 @@ const THIRD_PARTY = [
   'test/e2e/bun.e2e.test.ts',
 ];
 
-const QUICK = { maxWorkers: STEADY_WORKERS, sequence: { groupOrder: 0 } };
+const QUICK = { maxWorkers: QUICK_AT_ONCE, sequence: { groupOrder: 0 } };
 const SERVERS = { globalSetup: ['test/harness/global-setup.ts'], env: { [MIN_TIMEOUT_VARIABLE]: '30000' } };
 /** Here, a wait can include several starts of a process, with a backoff between them. */
 const PROCESSES = { ...SERVERS, env: { ...SERVERS.env, TEST_LONGEST_WAIT: '120000' } };
-/** These tests kill their own servers, and have the timeouts of production. One of the faults lasts ten minutes. */
-const FAULTS = { ...SERVERS, env: { TEST_LONGEST_WAIT: '300000' }, testTimeout: 1_800_000 };
-/** The fault matrix measures how long a recovery takes, so each of its files has the machine to itself. */
-const ALONE = { maxWorkers: 1, sequence: { groupOrder: 2 } };
+/** These tests kill servers and have the timeouts of production, so each file has the machine to itself. */
+const FAULTS = {
+  ...SERVERS,
+  env: { TEST_LONGEST_WAIT: '300000' },
+  // One of the faults lasts ten minutes.
+  testTimeout: 1_800_000,
+  maxWorkers: 1,
+  sequence: { groupOrder: 2 },
+};
 const RANDOM_FAULTS = 'test/faults/features.faults.test.ts';
 
 const project = (name: string, include: string[], more: object) => ({
@@ -48,7 +53,7 @@ const project = (name: string, include: string[], more: object) => ({
     name,
     include,
     // Tests wait for events and have no time limits. These timeouts only end tests that hang, even on the slowest machine.
-    ...{ testTimeout: 600_000, hookTimeout: 600_000, sequence: { groupOrder: 1 } },
+    ...{ testTimeout: 600_000, hookTimeout: 600_000, maxWorkers: AT_ONCE, sequence: { groupOrder: 1 } },
     // The files of a worker share its modules: loading them again for each file would take longer than many tests.
     isolate: false,
     // Node loads the built package itself, as it does for users.
@@ -63,7 +68,6 @@ const project = (name: string, include: string[], more: object) => ({
 /** A test file belongs to one project. `test/runners/run-tests.ts` says which command runs which projects. */
 export default defineConfig({
   test: {
-    maxWorkers: AT_ONCE,
     sequence: { sequencer: LongestFirst },
     projects: [
       project('unit', [`${ANYWHERE}.unit.test.ts`], { ...QUICK, exclude: TOOLING }),
@@ -76,7 +80,7 @@ export default defineConfig({
       project('frameworks', ['test/frameworks/*.frameworks.test.ts'], { ...PROCESSES, maxConcurrency: 3 }),
       project('other-brokers', [`${ANYWHERE}.broker.test.ts`], { ...PROCESSES, provide: { onOtherBrokers: true } }),
       project('random-faults', [RANDOM_FAULTS], FAULTS),
-      project('faults', ['test/faults/*.faults.test.ts'], { ...FAULTS, ...ALONE, exclude: [RANDOM_FAULTS] }),
+      project('faults', ['test/faults/*.faults.test.ts'], { ...FAULTS, exclude: [RANDOM_FAULTS] }),
       // The first run downloads and builds all images.
       project('docker', ['test/docker/*.docker.test.ts'], {
         env: { TEST_LONGEST_WAIT: PROCESSES.env.TEST_LONGEST_WAIT },

@@ -1,5 +1,4 @@
 import { inject } from 'vitest';
-import { workerIndex } from './at-once.ts';
 
 /** A broker for tests, or the reason why it is missing. */
 export type TestBroker =
@@ -40,13 +39,16 @@ declare module 'vitest' {
   }
 }
 
+/** The index of this test worker, unique among those that run in parallel. */
+const worker = () => Number(process.env.VITEST_POOL_ID ?? 1) - 1;
+
 /** The PostgreSQL cluster of this test worker. */
 export function postgresUrl(): string {
   const { postgresUrls } = inject('services');
-  const url = postgresUrls[workerIndex() % postgresUrls.length];
+  const url = postgresUrls[worker() % postgresUrls.length];
   if (url === undefined) throw new Error('no PostgreSQL was started');
   return url;
 }
 
 /** The Redis database of this test worker. A server has 16 databases. */
-export const redisUrl = (): string => `${inject('services').redisUrl}/${workerIndex() % 16}`;
+export const redisUrl = (): string => `${inject('services').redisUrl}/${worker() % 16}`;

@@ -3,7 +3,6 @@ import fc from 'fast-check';
 import { afterAll, beforeEach } from 'vitest';
 import { findProcess } from '../../local/services/process.ts';
 import type { FileTimes } from '../runners/times-reporter.ts';
-import { untilCoreIsIdle } from './at-once.ts';
 import { takeRecentLogs } from './service-logs.ts';
 
 // Property-based tests try the same values in every run, so that a failure can be repeated and no change fails by chance.
@@ -18,7 +17,6 @@ beforeEach(({ onTestFailed }) => {
   });
 });
 
-await untilCoreIsIdle();
 const before = await readClocks();
 // Hooks run in reverse order, so this one also measures those of the test file.
 afterAll(async ({}, file) => {

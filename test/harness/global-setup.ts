@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { TestProject, Vitest } from 'vitest/node';
+import type { TestProject } from 'vitest/node';
 import { buildPrograms } from '../../build/build.ts';
 import { endProcesses, findLeftovers } from '../../local/services/process.ts';
 import type { TestBroker, TestServices } from './context.ts';
@@ -18,7 +18,7 @@ const shared = globalThis as { orderIngestionTests?: { started: ReturnType<typeo
 
 /** Starts servers once for all projects and stops them after the last one. It reuses those of `make servers` if they are running. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
-  const run = (shared.orderIngestionTests ??= { started: startServices(countWorkers(project.vitest)), users: 0 });
+  const run = (shared.orderIngestionTests ??= { started: startServices(), users: 0 });
   run.users += 1;
   const { services, end } = await run.started;
   project.provide('services', services);
@@ -30,13 +30,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
   };
 }
 
-/** The number of test files of this run that can run in parallel. */
-function countWorkers({ projects, config, state }: Vitest): number {
-  const limits = projects.map((project) => project.config.maxWorkers || config.maxWorkers || 1);
-  return Math.min(state.getPaths().length, Math.max(...limits));
-}
-
-async function startServices(workers: number) {
+async function startServices() {
   const kept = await borrowKeptServers();
   const folder = kept?.folder ?? (await createServersFolder());
   const started: Started = [];
@@ -57,7 +51,7 @@ async function startServices(workers: number) {
   };
   try {
     const [{ postgresUrls, redisUrl, broker }, otherBrokers] = await allOrFirstError([
-      kept ? Promise.resolve(kept.servers) : startServers(folder, started, workers),
+      kept ? Promise.resolve(kept.servers) : startServers(folder, started),
       startOtherBrokers(folder, started),
       // Tests start the commands of the package, as users do.
       buildPrograms(),

@@ -8,6 +8,7 @@ import { findRabbitmq, startRabbitmq } from '../../local/services/servers.ts';
 import { startRedis } from '../../plugins/orders/local/redis.ts';
 import { openConnection } from '../../rabbitmq/connection.ts';
 import { offersDelayedExchange } from '../../rabbitmq/declare.ts';
+import { AT_ONCE } from './at-once.ts';
 import { CHEAP_LOGINS, PASSWORD } from './secret.ts';
 import './unpacked-programs.ts';
 import type { RunningBroker } from './vhosts.ts';
@@ -32,11 +33,11 @@ export async function createServersFolder(): Promise<string> {
 }
 
 /** Starts a PostgreSQL cluster for each test worker, Redis and the installed RabbitMQ. They end with this process at the latest. */
-export async function startServers(folder: string, started: Started, workers: number): Promise<Servers> {
+export async function startServers(folder: string, started: Started): Promise<Servers> {
   const installed = findRabbitmq();
   if (installed === undefined) throw new Error('RabbitMQ is not installed. Run make test to see how to install it.');
   const [postgresUrls, redisUrl, broker] = await allOrFirstError([
-    allOrFirstError(Array.from({ length: workers }, (_, index) => startCluster(`postgres-${index}`, folder, started))),
+    allOrFirstError(Array.from({ length: AT_ONCE }, (_, index) => startCluster(`postgres-${index}`, folder, started))),
     startRedisIn(folder, started),
     // Plugins are only compatible with one version.
     startBroker({ name: 'rabbitmq', serverDir: installed, pluginsDir: wantedPlugins() }, folder, started),

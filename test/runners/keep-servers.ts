@@ -7,7 +7,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '../../local/services/ports.ts';
 import { DATA_FOLDER_VARIABLE, endProcesses, findLeftovers, findProcess } from '../../local/services/process.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
-import { AT_ONCE } from '../harness/at-once.ts';
 import { KEPT_FILE, type KeptServers, readKeptServers } from '../harness/kept-servers.ts';
 import { createServersFolder, type Started, startServers } from '../harness/servers.ts';
 
@@ -49,7 +48,7 @@ async function stop(): Promise<void> {
 async function keep(): Promise<void> {
   const folder = process.argv[3] ?? '';
   const started: Started = [];
-  const servers = await startServers(folder, started, AT_ONCE);
+  const servers = await startServers(folder, started);
   const keeper = { pid: process.pid, started: (await findProcess(process.pid))?.started ?? '' };
   const kept: KeptServers = { keeper, folder, lockPort: await freePort(), servers };
   await replaceFile(KEPT_FILE, JSON.stringify(kept), 0o600);

@@ -1,19 +1,15 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-/**
- * The files that take longest, as the end of `.ci/run` lists them. The random fault test sends its load by the clock, and falls behind
- * without enough CPU. So the files that start with it are those that mostly wait.
- */
+/** The files that take longest, as the end of `.ci/run` lists them. */
 export const LONGEST = [
-  'test/faults/features.',
-  'plugins/queues/dead-letters/watching/watcher.',
+  'test/package/projects.',
   'test/e2e/verify.',
   'plugins/queues/dead-letters/random/',
+  'plugins/queues/dead-letters/watching/watcher.',
   'plugins/queues/dead-letters/sending/hazards.',
   'plugins/queues/dead-letters/retries.broker.',
   'cli/desk-custody.',
   'cli/desk.e2e.',
-  'test/package/projects.',
   'test/differential/',
   'test/package/init.',
   'test/package/light.',
