@@ -169,7 +169,16 @@ test('its bundled libraries have their licenses, and npm can read their list', a
 });
 
 /** These have minified or generated files, and contain no other library. Check that before you add one. */
-const MINIFIED = ['croner', 'entities', 'fast-json-stringify', 'fastify', 'lit-html', 'mime', 'typebox'];
+const MINIFIED = [
+  '@exodus/bytes',
+  'croner',
+  'entities',
+  'fast-json-stringify',
+  'fastify',
+  'lit-html',
+  'mime',
+  'typebox',
+];
 
 test('none of its libraries contains others that are not listed', async () => {
   const dist = join(folder, 'node_modules/order-ingestion/dist');

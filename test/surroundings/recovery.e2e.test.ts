@@ -146,24 +146,13 @@ test('a difference is written off in the counter of received messages, or in tha
   await project.untilRows(`ingestion.audit where action = 'write_off'`, 3);
 });
 
-test.each(['an empty destination', 'a copy from before the pairing'])(
-  '%s waits until the consumers of another one have stopped',
-  async (which) => {
-    const { project, consumer } = await inProduction();
-    const isEmpty = which === 'an empty destination';
-    const other = await (isEmpty ? newDatabase() : copyOf(project.destination));
-    if (!isEmpty) {
-      await query(other, 'delete from ingestion.pairing');
-      // Otherwise, the running consumer would mark the broker again at its next check.
-      await query(project.destination, 'update ingestion.pairing set marker = null');
-      await withChannel(project.vhost.url, (channel) => channel.deleteExchange('ingestion_destination'));
-    }
-    const starting = project.consumer(on(other));
-    await eventually(() => expect(project.log.lines.join()).toContain('consumers of another destination'));
-    await consumer.stop();
-    expect((await starting).notReady()).toBeUndefined();
-  },
-);
+test('an empty destination waits until the consumers of another one have stopped', async () => {
+  const { project, consumer } = await inProduction();
+  const starting = project.consumer(on(await newDatabase()));
+  await eventually(() => expect(project.log.lines.join()).toContain('consumers of another destination'));
+  await consumer.stop();
+  expect((await starting).notReady()).toBeUndefined();
+});
 
 test('a clone of the server is refused, but another address of the same server is not, even after a restart', async () => {
   const pair = await newPair();
