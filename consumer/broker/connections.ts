@@ -29,6 +29,8 @@ import { releaseTask } from './untrusted.ts';
 import { brokerOutlet, type OutletContext } from './outlet.ts';
 import type { CarrierContext } from '../session.ts';
 
+/** Time allowed for settling an attempt after its handler times out, in milliseconds. */
+const TIME_TO_SETTLE = 5_000;
 /** How often to check that the broker still belongs to this destination, in milliseconds. */
 const PAIRING_INTERVAL = 10_000;
 
@@ -127,7 +129,8 @@ function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, 
       ...shared,
       publishing: broker.publishing,
       interval: configuration.sweepInterval,
-      overdue: configuration.sweepOverdue,
+      // Wait out the handler timeout, because a consumer that cannot reach the destination cannot claim its running attempts.
+      overdue: Math.max(configuration.sweepOverdue, configuration.handlerTimeout + TIME_TO_SETTLE),
       overdueInBacklog: Math.max(configuration.sweepOverdue, longestInFlight(configuration)),
     }),
     waitingCopiesTask({ ...shared, stop: tasks.signal }, context.copies),
