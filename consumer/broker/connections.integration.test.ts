@@ -92,7 +92,7 @@ test('another consumer leaves a redelivery to the attempt that is running, and c
   expect(started).toEqual(['failing slow 1', 'behind 1', 'failing slow 2']);
 });
 
-test('a running attempt is not started again by a duplicate, or by a sweeper', async () => {
+test('a running attempt is not started again by a duplicate, or by a sweeper with a shorter timeout', async () => {
   const system = await setUp();
   const { start, kinds, send, started, query } = system;
   await start(kinds);
@@ -103,7 +103,7 @@ test('a running attempt is not started again by a duplicate, or by a sweeper', a
   await start(kinds);
   // One for each consumer.
   for (const name of ['slow', 'slow']) await send(name);
-  const sweeper = await start(kinds, { LANES: 'step', SWEEP_INTERVAL: '100ms' });
+  const sweeper = await start(kinds, { LANES: 'step', HANDLER_TIMEOUT: '1s', SWEEP_INTERVAL: '100ms' });
   // The second message has lost its ticket, and dies for lack of a body once it is swept.
   await query(`update messages set due_at = now() - interval '5 min';
                insert into messages (message_id, kind, source, state, due_at)
