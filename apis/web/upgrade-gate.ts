@@ -1,7 +1,7 @@
 // A web process serves requests and runs tasks before it is ready. They must leave a destination alone that still has an older format.
 import { hasOlderFormat } from '../../db/destination/upgrade.ts';
 import type { Pool } from '../../db/pool.ts';
-import { inTime } from '../../runtime/abort.ts';
+import { inTime, shareReading } from '../../runtime/abort.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import { ApiError } from '../http/errors.ts';
 
@@ -12,21 +12,17 @@ const INTERVAL = 1_000;
 
 export function createUpgradeGate(pool: Pool) {
   let isUpgraded = false;
-  let checking: Promise<boolean> | undefined;
+  const check = shareReading(
+    () => hasOlderFormat(pool),
+    () => 0,
+  );
 
   /** Resolves with false if the destination is new or unavailable. The work itself then fails, and reports that. */
   async function isPending(): Promise<boolean> {
     if (isUpgraded) return false;
-    checking ??= hasOlderFormat(pool)
-      .then(
-        (isOlder) => {
-          isUpgraded = !isOlder;
-          return isOlder;
-        },
-        () => false,
-      )
-      .finally(() => (checking = undefined));
-    return checking;
+    const isOlder = await check().catch(() => undefined);
+    isUpgraded = isOlder === false;
+    return isOlder === true;
   }
 
   return {
