@@ -52,7 +52,7 @@ interface Edition {
 
 const FULL: Edition = {
   dist: DIST,
-  // These two are bundled, because they consist of many small files, which would slow every start.
+  // TypeBox and @exodus/bytes are bundled, because they consist of many small files, which would slow every start.
   external: Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }).filter(
     (name) => !['typebox', '@exodus/bytes'].includes(name),
   ),

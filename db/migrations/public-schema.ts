@@ -7,7 +7,7 @@ import { relationExists, rowsOf } from '../pool.ts';
 export interface TablesInPublic {
   /** The migrations that `public.migrations` lists. If the first migration is not among them, there is nothing to move. */
   run: ReadonlySet<string>;
-  /** The first table shows in which schema they all are. */
+  /** The tables to move. We look up the schema of the first one, and expect the others there, too. */
   tables: readonly [string, ...string[]];
   functions?: readonly string[];
   /** Returns the SQL for functions that stay in the `previous` schema, beside the views of our tables. */

@@ -116,7 +116,7 @@ interface SourcePage {
 /** Lets a plugin list the rows of its own source, which has no `/v0/rows` route. */
 export interface SourceListing {
   kind: string;
-  /** The fields that its rows have in addition. */
+  /** The fields that the plugin adds to each listed row. */
   fields: TProperties;
   read: (api: SourceApi, query: URLSearchParams) => Promise<SourcePage>;
 }

@@ -192,7 +192,7 @@ const ADOPT = `
   )}
   on conflict do nothing`;
 
-/** Gives a record in `state` to the sent letters that have none. A watch that is `watching` has no time left. */
+/** Records a send in `state` for each sent letter that lacks one. With `watching`, its watch time counts as already over. */
 export async function adoptSends(query: Query, sends: readonly Send[], state: 'queued' | 'watching'): Promise<void> {
   if (sends.length > 0) await query(ADOPT, [state, ...SENDS.values(sends)]);
 }
