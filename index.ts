@@ -329,7 +329,7 @@ const embed = async <Handle extends object>(service: Service<Handle>, options: S
  */
 export async function balance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {
   checkArguments('balance', { env: [env, ENV], url: [url, WEB_URL] });
-  return (await import('./cli/desk/balance.ts')).askBalance(resolvePrefixed(env), url);
+  return (await import('./cli/api-client/balance.ts')).askBalance(resolvePrefixed(env), url);
 }
 
 /**

@@ -10,9 +10,9 @@ export const balance = new Command('balance')
   )
   .action(async ({ url }: { url?: string }) => {
     const [{ askBalance }, { settingsFor }, { plain }] = await Promise.all([
-      import('./desk/balance.ts'),
-      import('./desk/terminal.ts'),
-      import('./desk/text.ts'),
+      import('./api-client/balance.ts'),
+      import('./api-client/terminal.ts'),
+      import('./api-client/text.ts'),
     ]);
     const { code, text } = await askBalance(settingsFor(url), url);
     process.stdout.write(`${text.split('\n').map(plain).join('\n')}\n`);

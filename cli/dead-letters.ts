@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { Action, ChangeOptions, EditOptions } from './desk/changes.ts';
-import type { ShowOptions } from './desk/letters.ts';
-import type { FilterOptions } from './desk/selection.ts';
+import type { Action, ChangeOptions, EditOptions } from './api-client/changes.ts';
+import type { ShowOptions } from './api-client/letters.ts';
+import type { FilterOptions } from './api-client/selection.ts';
 import {
   EXIT_CODES,
   inTerminal,
@@ -91,12 +91,12 @@ const changing = (action: Action, description: string): Command =>
       inTerminal(options, async (terminal) => (await changes()).changeLetters(terminal, action, ids, options)),
     );
 
-const letters = () => import('./desk/letters.ts');
-const changes = () => import('./desk/changes.ts');
+const letters = () => import('./api-client/letters.ts');
+const changes = () => import('./api-client/changes.ts');
 
 withLimit(subcommand(deadLetters, 'queues', 'ranks the queues of other programs by their dead letters')).action(
   (options: ListOptions) =>
-    inTerminal(options, async (terminal) => (await import('./desk/queues.ts')).listQueues(terminal, options)),
+    inTerminal(options, async (terminal) => (await import('./api-client/queues.ts')).listQueues(terminal, options)),
 );
 
 withLimit(reading('causes', 'counts the dead letters by cause, most frequent first')).action(
@@ -106,7 +106,7 @@ withLimit(reading('causes', 'counts the dead letters by cause, most frequent fir
 
 narrowing('explain', 'says what the dead letters of a queue or a cause have in common').action(
   (options: FilterOptions & WebOptions) =>
-    inTerminal(options, async (terminal) => (await import('./desk/explain.ts')).explainLetters(terminal, options)),
+    inTerminal(options, async (terminal) => (await import('./api-client/explain.ts')).explainLetters(terminal, options)),
 );
 
 withLimit(reading('list [ids...]', 'lists dead letters, newest first')).action(

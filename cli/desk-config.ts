@@ -12,7 +12,7 @@ import { ConfigurationError } from '../runtime/configuration.ts';
 import { ROOT } from '../runtime/data-folder.ts';
 import type { DeskFlags } from './desk-flags.ts';
 import { SETTINGS, settingsIn } from './desk-settings.ts';
-import { escapedJson } from './desk/text.ts';
+import { escapedJson } from './api-client/text.ts';
 import { openProject } from './project.ts';
 
 const KEEP = { stored: '30d', discarded: '90d' };

@@ -5,7 +5,7 @@ import { giveLettersBack, removeOwnQueues, type Return, withDatabase } from '../
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { databaseIn } from './desk-run.ts';
 import { settingsIn } from './desk-settings.ts';
-import { number, plain } from './desk/text.ts';
+import { number, plain } from './api-client/text.ts';
 import { print } from './output.ts';
 
 const totalOf = (returns: readonly Return[]) => returns.reduce((sum, { letters }) => sum + letters, 0);

@@ -15,7 +15,7 @@ import type { Host } from '../runtime/lifecycle.ts';
 import { fits } from '../runtime/wildcards.ts';
 import type { DeskFlags } from './desk-flags.ts';
 import { settingsIn } from './desk-settings.ts';
-import { plain } from './desk/text.ts';
+import { plain } from './api-client/text.ts';
 
 const patternsOf = (take: readonly string[], noRetry: readonly string[]): FlagPattern[] => [
   ...take.map((pattern) => ({ flag: '--take' as const, pattern })),

@@ -3,7 +3,7 @@ import { type ClosedHost, type Plan, type PlanOfHost, readPlan, readPlans } from
 import { listOf } from '../rabbitmq/hazards/hazard.ts';
 import { definitionsOf, describeAdvice } from './desk-advice.ts';
 import { settingsIn } from './desk-settings.ts';
-import { escapedJson, number, plain, section, wrap } from './desk/text.ts';
+import { escapedJson, number, plain, section, wrap } from './api-client/text.ts';
 import { print } from './output.ts';
 
 const NO_STATISTICS =

@@ -10,8 +10,8 @@ import { eventually } from '../test/harness/eventually.ts';
 import { callManagement } from '../test/harness/management.ts';
 import { SETTINGS } from './desk-settings.ts';
 import { broker, desk, openChannel, openVhost, openWorld, run, startDesk } from './desk.fixture.ts';
-import { retryNow } from './desk/messages.ts';
-import { runAction } from './desk/terminal.fixture.ts';
+import { retryNow } from './api-client/messages.ts';
+import { runAction } from './api-client/terminal.fixture.ts';
 
 test('the printed policies stop the losses, keep the existing limits, and treat names as text', async () => {
   const vhost = await openVhost();

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { EraseOptions } from './desk/erase.ts';
+import type { EraseOptions } from './api-client/erase.ts';
 import { asksWeb, inTerminal, type WebOptions } from './web-command.ts';
 
 const collect = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
@@ -29,5 +29,5 @@ export const erase = asksWeb(
       '(the output says why), 3 if the request failed.',
   )
   .action((ids: string[], options: WebOptions & EraseOptions) =>
-    inTerminal(options, async (terminal) => (await import('./desk/erase.ts')).runErase(terminal, ids, options)),
+    inTerminal(options, async (terminal) => (await import('./api-client/erase.ts')).runErase(terminal, ids, options)),
   );

@@ -9,7 +9,7 @@ import {
   withLimit,
 } from './web-command.ts';
 
-const load = () => import('./desk/lanes.ts');
+const load = () => import('./api-client/lanes.ts');
 
 export const lanes = refusingMistakes(new Command('lanes').description('lists, pauses and resumes lanes')).addHelpText(
   'afterAll',

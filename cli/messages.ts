@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { JOB_STATES } from '../messages/job-state.ts';
-import type { FindOptions } from './desk/messages.ts';
+import type { FindOptions } from './api-client/messages.ts';
 import {
   EXIT_CODES,
   inTerminal,
@@ -11,7 +11,7 @@ import {
   withLimit,
 } from './web-command.ts';
 
-const load = () => import('./desk/messages.ts');
+const load = () => import('./api-client/messages.ts');
 
 export const messages = refusingMistakes(
   new Command('messages').description(

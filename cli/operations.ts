@@ -11,7 +11,7 @@ import {
   withWait,
 } from './web-command.ts';
 
-const load = () => import('./desk/operations.ts');
+const load = () => import('./api-client/operations.ts');
 
 export const operations = refusingMistakes(
   new Command('operations').description('follows, pauses, resumes and cancels redrives and other operations'),

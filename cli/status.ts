@@ -8,5 +8,5 @@ export const status = asksWeb(
 )
   .addHelpText('after', EXIT_CODES)
   .action((options: WebOptions & { kind?: string }) =>
-    inTerminal(options, async (terminal) => (await import('./desk/status.ts')).showStatus(terminal, options)),
+    inTerminal(options, async (terminal) => (await import('./api-client/status.ts')).showStatus(terminal, options)),
   );

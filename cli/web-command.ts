@@ -1,7 +1,7 @@
 // Shared code for commands that call the web process. The client is loaded lazily to keep --help fast.
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { isDuration, parseDuration } from '../runtime/configuration.ts';
-import type { Terminal, WebOptions } from './desk/terminal.ts';
+import type { Terminal, WebOptions } from './api-client/terminal.ts';
 
 export type { WebOptions };
 
@@ -24,7 +24,7 @@ export const asksWeb = (command: Command): Command =>
 
 /** Runs a command's action and exits with the resulting code. Does not need a config. */
 export async function inTerminal(options: WebOptions, action: (terminal: Terminal) => Promise<number>): Promise<void> {
-  const { runInTerminal } = await import('./desk/terminal.ts');
+  const { runInTerminal } = await import('./api-client/terminal.ts');
   process.exitCode = await runInTerminal(options, action);
   // Flush and exit explicitly, because a request may still be pending after Ctrl-C.
   process.stdout.write('', () => process.exit());

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { withoutSettings } from '../test/harness/environment.ts';
-import { serveRequests } from './desk/client.fixture.ts';
+import { serveRequests } from './api-client/client.fixture.ts';
 import { buildPrograms } from '../build/build.ts';
 import { nodeProgram } from '../local/services/node-program.ts';
 

@@ -1,7 +1,7 @@
 import type { Static } from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
-import { showStatus } from '../../cli/desk/status.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { showStatus } from '../../cli/api-client/status.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { logIn } from '../../test/harness/desk-login.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { call, startSystemWithOwnKind } from '../../test/harness/system.ts';

@@ -1,7 +1,7 @@
 import { defineConfig, defineKind, startWeb, Type } from 'order-ingestion';
 import { expect, onTestFinished, test } from 'vitest';
-import { showStatus } from '../../cli/desk/status.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { showStatus } from '../../cli/api-client/status.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { deskSettings } from '../../test/harness/processes.ts';
 import { openConsumers } from '../consumers.fixture.ts';

@@ -4,7 +4,7 @@ import { definitionOf } from '../../cli/desk-config.ts';
 import type { DeskFlags } from '../../cli/desk-flags.ts';
 import { checkPatterns } from '../../cli/desk-patterns.ts';
 import { settingsIn } from '../../cli/desk-settings.ts';
-import { createWebClient } from '../../cli/desk/client.ts';
+import { createWebClient } from '../../cli/api-client/client.ts';
 import { defineConfig, startConsumer, startWeb } from '../../index.ts';
 import { giveLettersBack, readPlan } from '../../plugins/preset/desk.ts';
 import { addOperator, createEndput } from '../harness/databases.ts';

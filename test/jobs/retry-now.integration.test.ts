@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { retryNow } from '../../cli/desk/messages.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { retryNow } from '../../cli/api-client/messages.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { countMessages, createPublisher, defineKind, RetryLater, sendIn, Type } from '../../index.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';

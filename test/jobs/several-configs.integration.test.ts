@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Overview } from '../../apis/web/status/schema.ts';
-import type { Lane } from '../../cli/desk/lanes.ts';
+import type { Lane } from '../../cli/api-client/lanes.ts';
 import { passOf } from '../../consumer/tasks/retention.ts';
 import { forgetPages } from '../../db/destination/retention/parts.ts';
 import { withClient } from '../../db/pool.ts';

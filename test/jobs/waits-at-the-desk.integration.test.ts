@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { listLetters, showLetter } from '../../cli/desk/letters.ts';
-import { changeMessage, findMessages, runSchedule, showMessage } from '../../cli/desk/messages.ts';
-import { showStatus } from '../../cli/desk/status.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { listLetters, showLetter } from '../../cli/api-client/letters.ts';
+import { changeMessage, findMessages, runSchedule, showMessage } from '../../cli/api-client/messages.ts';
+import { showStatus } from '../../cli/api-client/status.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { countBlockedWaits } from '../../db/destination/waits/links.ts';
 import { inTransaction } from '../../db/pool.ts';
 import { sendIn } from '../../index.ts';

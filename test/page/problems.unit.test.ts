@@ -15,9 +15,9 @@ import {
 } from '../../apis/web/status/facts.fixture.ts';
 import { overviewOf } from '../../apis/web/status/overview.ts';
 import type { ProblemType } from '../../apis/web/status/rule.ts';
-import { serveRequests } from '../../cli/desk/client.fixture.ts';
-import { showStatus } from '../../cli/desk/status.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { serveRequests } from '../../cli/api-client/client.fixture.ts';
+import { showStatus } from '../../cli/api-client/status.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 
 /** Stands for any text that may quote a message or a row. */
 const DETAIL = 'ada@example.com';

@@ -1,12 +1,12 @@
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { createWebClient, type WebClient } from '../../cli/desk/client.ts';
+import { createWebClient, type WebClient } from '../../cli/api-client/client.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import type { Erasure } from '../../apis/web/erasure/routes.ts';
 import { select } from '../../apis/web/erasure/selection.ts';
 import { openFeed } from '../../apis/web/feed/client.fixture.ts';
-import { type EraseOptions, runErase } from '../../cli/desk/erase.ts';
-import { createTerminal } from '../../cli/desk/terminal.ts';
+import { type EraseOptions, runErase } from '../../cli/api-client/erase.ts';
+import { createTerminal } from '../../cli/api-client/terminal.ts';
 import { planAttach } from '../../tables/capture/attach.ts';
 import { runPlan } from '../../tables/capture/steps.ts';
 import { createSchedulerLists, mongo, onMongo } from '../../db/attempt-log/stores.fixture.ts';

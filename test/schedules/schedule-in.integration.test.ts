@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { runErase } from '../../cli/desk/erase.ts';
-import { createWebClient } from '../../cli/desk/client.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { runErase } from '../../cli/api-client/erase.ts';
+import { createWebClient } from '../../cli/api-client/client.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { checkForWork } from '../../db/destination/check.ts';
 import { SCHEDULES_WAKE_UP } from '../../db/destination/scheduler/keyed-schedules.ts';
 import { inTransaction } from '../../db/pool.ts';

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { createWebClient } from '../../cli/desk/client.ts';
-import { runSchedule } from '../../cli/desk/messages.ts';
-import { showStatus } from '../../cli/desk/status.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { createWebClient } from '../../cli/api-client/client.ts';
+import { runSchedule } from '../../cli/api-client/messages.ts';
+import { showStatus } from '../../cli/api-client/status.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { SILENT_ROUNDS } from '../../consumer/scheduler/rules.ts';
 import { createWakeUps } from '../../consumer/scheduler/wake-ups.ts';
 import { createSchedules } from '../../consumer/tasks/schedules.ts';

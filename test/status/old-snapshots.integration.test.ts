@@ -1,8 +1,8 @@
 import pg from 'pg';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { noteOf, watchSnapshots } from '../../apis/web/status/old-snapshots.ts';
-import { showStatus } from '../../cli/desk/status.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { showStatus } from '../../cli/api-client/status.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { asSuperuser, startPostgresPair } from '../harness/postgres-pair.ts';

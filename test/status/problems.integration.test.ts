@@ -3,9 +3,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { serveRequests } from '../../cli/desk/client.fixture.ts';
-import { showStatus } from '../../cli/desk/status.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { serveRequests } from '../../cli/api-client/client.fixture.ts';
+import { showStatus } from '../../cli/api-client/status.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import {
   createPublisher,
   defineConfig,

@@ -1,8 +1,8 @@
 import { connect } from 'amqplib';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { showStatus } from '../../cli/desk/status.ts';
-import { runAction } from '../../cli/desk/terminal.fixture.ts';
+import { showStatus } from '../../cli/api-client/status.ts';
+import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { readStandstills } from '../../db/destination/status/waiting-work.ts';
 import { createPool } from '../../db/pool.ts';
 import {

@@ -6,7 +6,7 @@ import { MongoClient } from 'mongodb';
 import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { ask } from '../../apis/web/balance/source-apis.ts';
-import { createWebClient } from '../../cli/desk/client.ts';
+import { createWebClient } from '../../cli/api-client/client.ts';
 import { listSourceApis } from '../../apis/web/configuration.ts';
 import { KNOWN_SETTINGS } from '../../config/settings.ts';
 import { Client } from '../../db/client.ts';

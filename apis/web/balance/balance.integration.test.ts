@@ -6,7 +6,7 @@ import { call, createSharedSystem } from '../../../test/harness/system.ts';
 import { withChannel } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';
 import { get } from '../storefront.fixture.ts';
-import { askBalance } from '../../../cli/desk/balance.ts';
+import { askBalance } from '../../../cli/api-client/balance.ts';
 import { Balance } from './schema.ts';
 import { UnaccountedOrder } from '../../../plugins/orders/web/fields.ts';
 import { unaccountedPageWith } from './unaccounted.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Total } from '../../../db/destination/totals.ts';
 import { balanceOf, createStillness, type BalanceReads } from './balance.ts';
-import { balanceTable, verdictOf } from '../../../cli/desk/balance.ts';
-import { EXIT } from '../../../cli/desk/client.ts';
+import { balanceTable, verdictOf } from '../../../cli/api-client/balance.ts';
+import { EXIT } from '../../../cli/api-client/client.ts';
 import type { ReceivedSource } from './received.ts';
 import { emptyResult, type TableResult } from '../../../tables/verify/result.ts';
 import { listSourceApis } from '../configuration.ts';

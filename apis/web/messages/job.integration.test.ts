@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
 import { expect, test } from 'vitest';
-import { findMessages, showMessage } from '../../../cli/desk/messages.ts';
-import { runAction } from '../../../cli/desk/terminal.fixture.ts';
+import { findMessages, showMessage } from '../../../cli/api-client/messages.ts';
+import { runAction } from '../../../cli/api-client/terminal.fixture.ts';
 import { settle } from '../../../db/destination/messages/settle.ts';
 import { reportRunning } from '../../../db/destination/running.ts';
 import { readRunningJobs } from '../../../db/destination/scheduler/jobs.ts';

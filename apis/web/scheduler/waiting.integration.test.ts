@@ -13,7 +13,7 @@ import { kindsOf } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import { createMetricsRegistry } from '../../../runtime/meters.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
-import { balanceTable, verdictOf } from '../../../cli/desk/balance.ts';
+import { balanceTable, verdictOf } from '../../../cli/api-client/balance.ts';
 import { balanceOf } from '../balance/balance.ts';
 import { registerCommands } from '../dead-letters/commands.ts';
 import { registerDeadLetters } from '../dead-letters/dead-letters.ts';

@@ -2,9 +2,9 @@
 import { gzipSync } from 'node:zlib';
 import type { Options } from 'amqplib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { listLetters, showLetter } from '../../../cli/desk/letters.ts';
-import type { FilterOptions } from '../../../cli/desk/selection.ts';
-import { runAction } from '../../../cli/desk/terminal.fixture.ts';
+import { listLetters, showLetter } from '../../../cli/api-client/letters.ts';
+import type { FilterOptions } from '../../../cli/api-client/selection.ts';
+import { runAction } from '../../../cli/api-client/terminal.fixture.ts';
 import { deadLettersOf } from '../../../index.ts';
 import { MAX_UNPACKED_BYTES } from '../../../messages/fields/body.ts';
 import { MAX_VALUES } from '../../../messages/fields/fields.ts';

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { silent } from '../../../apis/web/dead-letters/letters.fixture.ts';
 import { reportOf } from '../../../apis/web/notifications/report.ts';
-import { askBalance } from '../../../cli/desk/balance.ts';
-import { listCauses, showLetter } from '../../../cli/desk/letters.ts';
-import { showStatus } from '../../../cli/desk/status.ts';
-import { runAction } from '../../../cli/desk/terminal.fixture.ts';
+import { askBalance } from '../../../cli/api-client/balance.ts';
+import { listCauses, showLetter } from '../../../cli/api-client/letters.ts';
+import { showStatus } from '../../../cli/api-client/status.ts';
+import { runAction } from '../../../cli/api-client/terminal.fixture.ts';
 import { findExample } from '../../../db/destination/notifications/problems.ts';
 import { deadLettersOf, startConsumer } from '../../../index.ts';
 import { eventually } from '../../../test/harness/eventually.ts';

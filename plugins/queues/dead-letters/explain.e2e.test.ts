@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Explanation } from '../../../apis/web/dead-letters/explanation.ts';
-import { changeLetters } from '../../../cli/desk/changes.ts';
-import { explainLetters } from '../../../cli/desk/explain.ts';
-import { exportLetters } from '../../../cli/desk/letters.ts';
-import { runAction } from '../../../cli/desk/terminal.fixture.ts';
+import { changeLetters } from '../../../cli/api-client/changes.ts';
+import { explainLetters } from '../../../cli/api-client/explain.ts';
+import { exportLetters } from '../../../cli/api-client/letters.ts';
+import { runAction } from '../../../cli/api-client/terminal.fixture.ts';
 import { deadLettersOf } from '../../../index.ts';
 import { FAULTS, type Line, orderLines, seededRandom } from '../../../messages/explanation/order-lines.fixture.ts';
 import { eventually } from '../../../test/harness/eventually.ts';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 import { readRuns } from './reports.ts';
 import type { Stage } from './stage.ts';
-import type { Lane } from '../../../cli/desk/lanes.ts';
+import type { Lane } from '../../../cli/api-client/lanes.ts';
 
 const LIMIT = 60_000;
 const INTERVAL = 2_000;

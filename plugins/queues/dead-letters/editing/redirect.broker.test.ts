@@ -1,9 +1,9 @@
 import type { ConfirmChannel } from 'amqplib';
 import { describe, expect, test } from 'vitest';
-import { type ChangeOptions, changeLetters } from '../../../../cli/desk/changes.ts';
-import { showLetter } from '../../../../cli/desk/letters.ts';
-import { runAction } from '../../../../cli/desk/terminal.fixture.ts';
-import type { Terminal } from '../../../../cli/desk/terminal.ts';
+import { type ChangeOptions, changeLetters } from '../../../../cli/api-client/changes.ts';
+import { showLetter } from '../../../../cli/api-client/letters.ts';
+import { runAction } from '../../../../cli/api-client/terminal.fixture.ts';
+import type { Terminal } from '../../../../cli/api-client/terminal.ts';
 import { deadLettersOf, defineKind, Type } from '../../../../index.ts';
 import { eventually } from '../../../../test/harness/eventually.ts';
 import { OPERATOR } from '../../../../test/harness/secret.ts';
