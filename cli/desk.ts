@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
 import { loadProjectSettings } from '../config/project-settings.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { checkDeskFlags, type DeskFlags, withDeskFlags } from './desk-flags.ts';
+import { checkDeskFlags, type DeskFlags, withDeskFlags } from './desk/flags.ts';
 import { print } from './output.ts';
 
 type Switch = 'json' | 'definitions' | 'printConfig' | 'giveBack' | 'removeQueues' | 'yes';
@@ -49,12 +49,12 @@ If --give-back is killed, repeat it. Up to 100 letters can then be in their queu
     if (yes && !giveBack) throw new ConfigurationError('--yes needs --give-back');
     if (queue !== undefined && !giveBack) throw new ConfigurationError('--queue needs --give-back');
     const env = loadProjectSettings();
-    if (printConfig) print(await (await import('./desk-config.ts')).sourceOf(flags, env));
-    else if (take) await (await import('./desk-run.ts')).takeQueues(flags, env);
+    if (printConfig) print(await (await import('./desk/config.ts')).sourceOf(flags, env));
+    else if (take) await (await import('./desk/run.ts')).takeQueues(flags, env);
     else if (giveBack)
       process.exitCode = await (
-        await import('./desk-leave.ts')
+        await import('./desk/leave.ts')
       ).giveBack(env, { queue, virtualHosts: vhost }, yes === true);
-    else if (removeQueues) await (await import('./desk-leave.ts')).removeQueues(env);
-    else await (await import('./desk-plan.ts')).printPlan(env, flags);
+    else if (removeQueues) await (await import('./desk/leave.ts')).removeQueues(env);
+    else await (await import('./desk/plan.ts')).printPlan(env, flags);
   });

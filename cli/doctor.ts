@@ -5,7 +5,7 @@ import { resolvePrefixed } from '../config/settings.ts';
 import { loadProjectSettings, readDotEnv } from '../config/project-settings.ts';
 import type { Finding } from '../doctor/finding.ts';
 import { ROOT } from '../runtime/data-folder.ts';
-import { checkDeskFlags, type DeskFlags, withDeskFlags } from './desk-flags.ts';
+import { checkDeskFlags, type DeskFlags, withDeskFlags } from './desk/flags.ts';
 import { openProject } from './project.ts';
 import { isError } from '../runtime/errors.ts';
 
@@ -50,7 +50,7 @@ async function isOfDesk({ take, vhost }: DeskFlags): Promise<boolean> {
 }
 
 async function examineDesk(flags: DeskFlags): Promise<Finding[]> {
-  return (await import('./desk-doctor.ts')).examineDesk(
+  return (await import('./desk/doctor.ts')).examineDesk(
     { take: ['*'], ...flags },
     loadProjectSettings(false, { isQuiet: true }),
   );

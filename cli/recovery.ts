@@ -48,7 +48,7 @@ recovery
   .action(async (name: string) => {
     const { replaceBroker } = await import('../plugins/preset/desk.ts');
     const { writeAudit } = await import('../db/destination/access/users.ts');
-    const project = await (await import('./desk-config.ts')).openProjectWith(name);
+    const project = await (await import('./desk/config.ts')).openProjectWith(name);
     const { pool, broker, actor } = await openDestination(project);
     try {
       const place = await replaceBroker(pool, project.kind, broker);
@@ -126,7 +126,7 @@ recovery
   });
 
 async function openDestination(project?: Awaited<ReturnType<typeof openProject>>) {
-  const { env, config } = project ?? (await (await import('./desk-config.ts')).openProjectOrDesk());
+  const { env, config } = project ?? (await (await import('./desk/config.ts')).openProjectOrDesk());
   const { prepareDestination } = await import('../db/destination/prepare.ts');
   const { createPool } = await import('../db/pool.ts');
   const { brokerOf } = await import('../rabbitmq/declare.ts');

@@ -1,9 +1,9 @@
 // The command `desk`, inside the test's worker. A process for each step of each framework would take several times as long.
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
-import { definitionOf } from '../../cli/desk-config.ts';
-import type { DeskFlags } from '../../cli/desk-flags.ts';
-import { checkPatterns } from '../../cli/desk-patterns.ts';
-import { settingsIn } from '../../cli/desk-settings.ts';
+import { definitionOf } from '../../cli/desk/config.ts';
+import type { DeskFlags } from '../../cli/desk/flags.ts';
+import { checkPatterns } from '../../cli/desk/patterns.ts';
+import { settingsIn } from '../../cli/desk/settings.ts';
 import { createWebClient } from '../../cli/api-client/client.ts';
 import { defineConfig, startConsumer, startWeb } from '../../index.ts';
 import { giveLettersBack, readPlan } from '../../plugins/preset/desk.ts';

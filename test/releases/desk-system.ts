@@ -2,8 +2,8 @@
 import { connect, type Options } from 'amqplib';
 import { pino } from 'pino';
 import { expect } from 'vitest';
-import { definitionOf } from '../../cli/desk-config.ts';
-import type { DeskFlags } from '../../cli/desk-flags.ts';
+import { definitionOf } from '../../cli/desk/config.ts';
+import type { DeskFlags } from '../../cli/desk/flags.ts';
 import { defineConfig, startConsumer, startWeb } from '../../index.ts';
 import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';

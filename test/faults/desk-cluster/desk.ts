@@ -2,7 +2,7 @@
 import { connect, type Message } from 'amqplib';
 import { expect } from 'vitest';
 import { silent } from '../../../apis/web/dead-letters/letters.fixture.ts';
-import { definitionOf } from '../../../cli/desk-config.ts';
+import { definitionOf } from '../../../cli/desk/config.ts';
 import { createWebPool } from '../../../db/destination/pool.ts';
 import { readHeldGroups } from '../../../db/destination/scheduler/held.ts';
 import { defineConfig, startConsumer, startWeb } from '../../../index.ts';

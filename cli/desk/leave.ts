@@ -1,12 +1,12 @@
 // What `desk` does with --give-back and with --remove-queues.
 import { createInterface } from 'node:readline/promises';
-import { isTiedToBroker } from '../db/destination/recovery/pairing.ts';
-import { giveLettersBack, removeOwnQueues, type Return, withDatabase } from '../plugins/preset/desk.ts';
-import { ConfigurationError } from '../runtime/configuration.ts';
-import { databaseIn } from './desk-run.ts';
-import { settingsIn } from './desk-settings.ts';
-import { number, plain } from './api-client/text.ts';
-import { print } from './output.ts';
+import { isTiedToBroker } from '../../db/destination/recovery/pairing.ts';
+import { giveLettersBack, removeOwnQueues, type Return, withDatabase } from '../../plugins/preset/desk.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { databaseIn } from './run.ts';
+import { settingsIn } from './settings.ts';
+import { number, plain } from '../api-client/text.ts';
+import { print } from '../output.ts';
 
 const totalOf = (returns: readonly Return[]) => returns.reduce((sum, { letters }) => sum + letters, 0);
 function lineOf({ queue, letters, refusal, warning }: Return): string {

@@ -1,12 +1,12 @@
 // One desk for several virtual hosts whose queues have the same names.
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
-import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
-import { createEndput } from '../test/harness/databases.ts';
-import { eventually } from '../test/harness/eventually.ts';
-import { callManagement } from '../test/harness/management.ts';
-import { queryOnce } from '../test/harness/query-once.ts';
-import { allowVhost } from '../test/harness/secret.ts';
+import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { createEndput } from '../../test/harness/databases.ts';
+import { eventually } from '../../test/harness/eventually.ts';
+import { callManagement } from '../../test/harness/management.ts';
+import { queryOnce } from '../../test/harness/query-once.ts';
+import { allowVhost } from '../../test/harness/secret.ts';
 import { broker, createUser, definitionsOf, desk, openChannel, runCommand, startDesk } from './desk.fixture.ts';
 
 const manage = (path: string, method?: string, body?: object) =>

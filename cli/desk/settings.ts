@@ -1,5 +1,5 @@
 // The settings of `desk`. The plan needs them without loading the whole library.
-import { resolvePrefixed } from '../config/settings.ts';
+import { resolvePrefixed } from '../../config/settings.ts';
 
 export const SETTINGS = { RABBITMQ_PREFIX: 'ingestion.' } as const;
 

@@ -1,19 +1,19 @@
 // The config that the flags of `desk` stand for, as a value and as a file.
-import { destinationIn } from '../config/database.ts';
-import { environmentOf } from '../config/define.ts';
-import { loadProjectSettings } from '../config/project-settings.ts';
-import { findConfig } from '../config/toolchain.ts';
-import { hasServed } from '../db/destination/dead-letters/origins.ts';
-import { isTiedToBroker } from '../db/destination/recovery/pairing.ts';
-import { deadLettersOf, defineConfig, slack, webhook } from '../index.ts';
-import { DESK_KIND } from '../messages/virtual-hosts.ts';
-import { withDatabase } from '../plugins/preset/desk.ts';
-import { ConfigurationError } from '../runtime/configuration.ts';
-import { ROOT } from '../runtime/data-folder.ts';
-import type { DeskFlags } from './desk-flags.ts';
-import { SETTINGS, settingsIn } from './desk-settings.ts';
-import { escapedJson } from './api-client/text.ts';
-import { openProject } from './project.ts';
+import { destinationIn } from '../../config/database.ts';
+import { environmentOf } from '../../config/define.ts';
+import { loadProjectSettings } from '../../config/project-settings.ts';
+import { findConfig } from '../../config/toolchain.ts';
+import { hasServed } from '../../db/destination/dead-letters/origins.ts';
+import { isTiedToBroker } from '../../db/destination/recovery/pairing.ts';
+import { deadLettersOf, defineConfig, slack, webhook } from '../../index.ts';
+import { DESK_KIND } from '../../messages/virtual-hosts.ts';
+import { withDatabase } from '../../plugins/preset/desk.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { ROOT } from '../../runtime/data-folder.ts';
+import type { DeskFlags } from './flags.ts';
+import { SETTINGS, settingsIn } from './settings.ts';
+import { escapedJson } from '../api-client/text.ts';
+import { openProject } from '../project.ts';
 
 const KEEP = { stored: '30d', discarded: '90d' };
 

@@ -1,17 +1,17 @@
 // What a desk declares in a broker, and what it needs there.
 import type { ConfirmChannel, ConsumeMessage } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
-import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
-import { deadLettersOf, defineConfig, importQueue, startConsumer } from '../index.ts';
-import { nodeProgram } from '../local/services/node-program.ts';
-import type { PlanOfHost } from '../plugins/preset/desk.ts';
-import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
-import { createEndput } from '../test/harness/databases.ts';
-import { withoutSettings } from '../test/harness/environment.ts';
-import { eventually } from '../test/harness/eventually.ts';
-import { callManagement } from '../test/harness/management.ts';
-import { queryOnce } from '../test/harness/query-once.ts';
-import { definitionOf } from './desk-config.ts';
+import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
+import { deadLettersOf, defineConfig, importQueue, startConsumer } from '../../index.ts';
+import { nodeProgram } from '../../local/services/node-program.ts';
+import type { PlanOfHost } from '../../plugins/preset/desk.ts';
+import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { createEndput } from '../../test/harness/databases.ts';
+import { withoutSettings } from '../../test/harness/environment.ts';
+import { eventually } from '../../test/harness/eventually.ts';
+import { callManagement } from '../../test/harness/management.ts';
+import { queryOnce } from '../../test/harness/query-once.ts';
+import { definitionOf } from './config.ts';
 import { broker, createUser, definitionsOf, desk, openWorld, run, runCommand, startDesk } from './desk.fixture.ts';
 
 /** Declares queues that share one dead-letter queue and one exchange, each with a service that rejects all but the second `flaky`. */

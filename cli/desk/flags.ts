@@ -1,8 +1,8 @@
 // The flags that stand for the config of a desk. `desk` and `doctor` both take them.
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { LONGEST_DELAY } from '../messages/failure.ts';
-import { faultOfLink } from '../messages/fields/links.ts';
-import { ConfigurationError, isDuration, parseDuration } from '../runtime/configuration.ts';
+import { LONGEST_DELAY } from '../../messages/failure.ts';
+import { faultOfLink } from '../../messages/fields/links.ts';
+import { ConfigurationError, isDuration, parseDuration } from '../../runtime/configuration.ts';
 
 export interface DeskFlags {
   take?: string[];

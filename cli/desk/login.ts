@@ -1,9 +1,9 @@
 // Hands the login link of `desk` to the person who has started it.
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { readOrMakeSecret } from '../apis/web/access/first-operator.ts';
-import { reasonOf } from '../runtime/errors.ts';
-import type { Host } from '../runtime/lifecycle.ts';
+import { readOrMakeSecret } from '../../apis/web/access/first-operator.ts';
+import { reasonOf } from '../../runtime/errors.ts';
+import type { Host } from '../../runtime/lifecycle.ts';
 
 const WARNING = 'Anyone who opens this link is an operator until the desk stops';
 

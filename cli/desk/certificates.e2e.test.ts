@@ -1,15 +1,15 @@
 import { copyFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
-import { openConnection, userOf } from '../rabbitmq/connection.ts';
-import { remedyForManagement } from '../rabbitmq/hazards/hazard.ts';
-import { managementOf } from '../rabbitmq/management.ts';
-import { createCertificate, hasOpenssl, type Pair, UNLESS_OPENSSL, withQuery } from '../test/harness/certificates.ts';
-import { createEndput } from '../test/harness/databases.ts';
-import { eventually } from '../test/harness/eventually.ts';
-import { callManagement } from '../test/harness/management.ts';
-import { PASSWORD, tellsSecret, withSecret } from '../test/harness/secret.ts';
-import { startTlsBroker } from '../test/harness/tls-broker.ts';
+import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { openConnection, userOf } from '../../rabbitmq/connection.ts';
+import { remedyForManagement } from '../../rabbitmq/hazards/hazard.ts';
+import { managementOf } from '../../rabbitmq/management.ts';
+import { createCertificate, hasOpenssl, type Pair, UNLESS_OPENSSL, withQuery } from '../../test/harness/certificates.ts';
+import { createEndput } from '../../test/harness/databases.ts';
+import { eventually } from '../../test/harness/eventually.ts';
+import { callManagement } from '../../test/harness/management.ts';
+import { PASSWORD, tellsSecret, withSecret } from '../../test/harness/secret.ts';
+import { startTlsBroker } from '../../test/harness/tls-broker.ts';
 import { broker as installed, desk, openChannel, startDesk } from './desk.fixture.ts';
 
 describe.skipIf(!hasOpenssl)(`a broker that requires client certificates${UNLESS_OPENSSL}`, () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { planIn } from '../plugins/queues/plan/plan.fixture.ts';
-import { type Described, surveyLike } from '../rabbitmq/survey.fixture.ts';
-import { describeAdvice } from './desk-advice.ts';
+import { planIn } from '../../plugins/queues/plan/plan.fixture.ts';
+import { type Described, surveyLike } from '../../rabbitmq/survey.fixture.ts';
+import { describeAdvice } from './advice.ts';
 
 const adviceFor = (queues: Described['queues']) =>
   describeAdvice({ ...planIn(surveyLike({ queues })), virtual_host: '/' }, Infinity).join('\n');

@@ -1,10 +1,10 @@
 // Lays out the plan for a virtual host. Its names are other people's text, and must stay text in a terminal and in a shell.
-import { type ClosedHost, type Plan, type PlanOfHost, readPlan, readPlans } from '../plugins/preset/desk.ts';
-import { listOf } from '../rabbitmq/hazards/hazard.ts';
-import { definitionsOf, describeAdvice } from './desk-advice.ts';
-import { settingsIn } from './desk-settings.ts';
-import { escapedJson, number, plain, section, wrap } from './api-client/text.ts';
-import { print } from './output.ts';
+import { type ClosedHost, type Plan, type PlanOfHost, readPlan, readPlans } from '../../plugins/preset/desk.ts';
+import { listOf } from '../../rabbitmq/hazards/hazard.ts';
+import { definitionsOf, describeAdvice } from './advice.ts';
+import { settingsIn } from './settings.ts';
+import { escapedJson, number, plain, section, wrap } from '../api-client/text.ts';
+import { print } from '../output.ts';
 
 const NO_STATISTICS =
   'RabbitMQ collects no statistics, so we cannot see a program that polls a queue with basic.get, or one that has stopped. ' +

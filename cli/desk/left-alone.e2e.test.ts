@@ -1,11 +1,11 @@
 // When a desk leaves a queue alone, when it returns to it, and what a deleted queue does to it.
 import type { ConfirmChannel } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
-import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
-import { deadLettersOf, defineConfig, startConsumer } from '../index.ts';
-import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
-import { eventually } from '../test/harness/eventually.ts';
-import { queryOnce } from '../test/harness/query-once.ts';
+import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
+import { deadLettersOf, defineConfig, startConsumer } from '../../index.ts';
+import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { eventually } from '../../test/harness/eventually.ts';
+import { queryOnce } from '../../test/harness/query-once.ts';
 import { desk, openChannel, openWorld, startDesk } from './desk.fixture.ts';
 
 /** Declares a service that rejects everything, and its dead-letter queue. */

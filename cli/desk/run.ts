@@ -1,24 +1,24 @@
 // What `desk` does with --take.
-import { webService } from '../apis/web/process.ts';
-import { destinationIn } from '../config/database.ts';
-import { environmentOf } from '../config/define.ts';
-import { forConsumer } from '../config/start-options.ts';
-import { consumerService } from '../consumer/process.ts';
-import { requireDatabase } from '../doctor/before-start.ts';
-import { defineConfig } from '../index.ts';
-import type { Kinds } from '../messages/message-kind.ts';
-import { adaptKinds } from '../plugins/preset/adapt.ts';
-import { canEnterHome, requireOwnOrigin } from '../plugins/preset/desk.ts';
-import { ConfigurationError } from '../runtime/configuration.ts';
-import { deskFolder } from '../runtime/data-folder.ts';
-import type { ConsumerHandle } from '../runtime/embedded.ts';
-import { runProcess } from '../runtime/lifecycle.ts';
-import { definitionOf, needsOwnQueues } from './desk-config.ts';
-import type { DeskFlags } from './desk-flags.ts';
-import { describeLogin } from './desk-login.ts';
-import { checkPatterns, rememberMatches } from './desk-patterns.ts';
-import { settingsIn } from './desk-settings.ts';
-import { print } from './output.ts';
+import { webService } from '../../apis/web/process.ts';
+import { destinationIn } from '../../config/database.ts';
+import { environmentOf } from '../../config/define.ts';
+import { forConsumer } from '../../config/start-options.ts';
+import { consumerService } from '../../consumer/process.ts';
+import { requireDatabase } from '../../doctor/before-start.ts';
+import { defineConfig } from '../../index.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
+import { adaptKinds } from '../../plugins/preset/adapt.ts';
+import { canEnterHome, requireOwnOrigin } from '../../plugins/preset/desk.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { deskFolder } from '../../runtime/data-folder.ts';
+import type { ConsumerHandle } from '../../runtime/embedded.ts';
+import { runProcess } from '../../runtime/lifecycle.ts';
+import { definitionOf, needsOwnQueues } from './config.ts';
+import type { DeskFlags } from './flags.ts';
+import { describeLogin } from './login.ts';
+import { checkPatterns, rememberMatches } from './patterns.ts';
+import { settingsIn } from './settings.ts';
+import { print } from '../output.ts';
 
 export function databaseIn(env: NodeJS.ProcessEnv): Promise<string> {
   if (destinationIn(env)) return requireDatabase(env, {}, { hasBroker: true });

@@ -1,17 +1,17 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
-import { conditionOfSelection } from '../db/destination/dead-letters/selection.ts';
-import { deadLettersOf, defineConfig, startConsumer, startWeb } from '../index.ts';
-import { freePort } from '../local/services/ports.ts';
-import { DESK_KIND } from '../messages/virtual-hosts.ts';
-import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
-import { queryOnce } from '../test/harness/query-once.ts';
-import { eventually } from '../test/harness/eventually.ts';
-import { callManagement } from '../test/harness/management.ts';
-import { SETTINGS } from './desk-settings.ts';
+import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
+import { conditionOfSelection } from '../../db/destination/dead-letters/selection.ts';
+import { deadLettersOf, defineConfig, startConsumer, startWeb } from '../../index.ts';
+import { freePort } from '../../local/services/ports.ts';
+import { DESK_KIND } from '../../messages/virtual-hosts.ts';
+import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { queryOnce } from '../../test/harness/query-once.ts';
+import { eventually } from '../../test/harness/eventually.ts';
+import { callManagement } from '../../test/harness/management.ts';
+import { SETTINGS } from './settings.ts';
 import { broker, desk, openChannel, openVhost, openWorld, run, startDesk } from './desk.fixture.ts';
-import { retryNow } from './api-client/messages.ts';
-import { runAction } from './api-client/terminal.fixture.ts';
+import { retryNow } from '../api-client/messages.ts';
+import { runAction } from '../api-client/terminal.fixture.ts';
 
 test('the printed policies stop the losses, keep the existing limits, and treat names as text', async () => {
   const vhost = await openVhost();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SETTINGS, settingsIn } from './desk-settings.ts';
+import { SETTINGS, settingsIn } from './settings.ts';
 
 test("an empty prefixed variable hides the plain one, and the desk's own defaults apply", () => {
   const env = {

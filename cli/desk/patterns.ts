@@ -1,21 +1,21 @@
 // Checks the patterns in the flags of `desk`. A typo is refused, but a queue that a team has deleted must not stop the desk of all others.
-import { destinationIn } from '../config/database.ts';
+import { destinationIn } from '../../config/database.ts';
 import {
   type FlagPattern,
   noteMatchedPatterns,
   readMatchedPatterns,
   readQueuesOfLetters,
-} from '../db/destination/dead-letters/matched-patterns.ts';
-import type { Pool } from '../db/pool.ts';
-import { matchesQueue } from '../messages/virtual-hosts.ts';
-import { brokerIn, findUnmatched, homeOf, matchesNothing, withDatabase } from '../plugins/preset/desk.ts';
-import { ConfigurationError } from '../runtime/configuration.ts';
-import { retry } from '../runtime/keep-running.ts';
-import type { Host } from '../runtime/lifecycle.ts';
-import { fits } from '../runtime/wildcards.ts';
-import type { DeskFlags } from './desk-flags.ts';
-import { settingsIn } from './desk-settings.ts';
-import { plain } from './api-client/text.ts';
+} from '../../db/destination/dead-letters/matched-patterns.ts';
+import type { Pool } from '../../db/pool.ts';
+import { matchesQueue } from '../../messages/virtual-hosts.ts';
+import { brokerIn, findUnmatched, homeOf, matchesNothing, withDatabase } from '../../plugins/preset/desk.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { retry } from '../../runtime/keep-running.ts';
+import type { Host } from '../../runtime/lifecycle.ts';
+import { fits } from '../../runtime/wildcards.ts';
+import type { DeskFlags } from './flags.ts';
+import { settingsIn } from './settings.ts';
+import { plain } from '../api-client/text.ts';
 
 const patternsOf = (take: readonly string[], noRetry: readonly string[]): FlagPattern[] => [
   ...take.map((pattern) => ({ flag: '--take' as const, pattern })),

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { createClosers } from '../runtime/lifecycle.ts';
-import { describeLogin } from './desk-login.ts';
+import { createClosers } from '../../runtime/lifecycle.ts';
+import { describeLogin } from './login.ts';
 
 const LINK = 'http://127.0.0.1:8000/#token=made-up';
 

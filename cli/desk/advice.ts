@@ -1,7 +1,7 @@
 // Lays out the queues that lose messages, and the policies for them. Their names must stay text in a terminal and in a shell.
-import type { Fix, Plan } from '../plugins/preset/desk.ts';
-import { shellWord } from '../runtime/shell.ts';
-import { escapedJson, number, plain, section, wrap } from './api-client/text.ts';
+import type { Fix, Plan } from '../../plugins/preset/desk.ts';
+import { shellWord } from '../../runtime/shell.ts';
+import { escapedJson, number, plain, section, wrap } from '../api-client/text.ts';
 
 const FILLED_BY_PROGRAM =
   'If a program puts its failed messages into one of these itself, that queue needs no policy. Take it with --take and its exact name.';

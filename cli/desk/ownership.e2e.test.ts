@@ -1,14 +1,14 @@
 // Which desk owns a queue, and which virtual host owns a letter.
 import type { ConfirmChannel } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
-import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
-import { deadLettersOf, defineConfig, startConsumer } from '../index.ts';
-import { startService } from '../plugins/queues/dead-letters/service.fixture.ts';
-import { eventually } from '../test/harness/eventually.ts';
-import { callManagement } from '../test/harness/management.ts';
-import { queryOnce } from '../test/harness/query-once.ts';
-import { allowVhost } from '../test/harness/secret.ts';
-import { SETTINGS } from './desk-settings.ts';
+import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
+import { deadLettersOf, defineConfig, startConsumer } from '../../index.ts';
+import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { eventually } from '../../test/harness/eventually.ts';
+import { callManagement } from '../../test/harness/management.ts';
+import { queryOnce } from '../../test/harness/query-once.ts';
+import { allowVhost } from '../../test/harness/secret.ts';
+import { SETTINGS } from './settings.ts';
 import { broker, desk, openChannel, openWorld, runCommand, startDesk } from './desk.fixture.ts';
 
 const TAKE = ['--take', 'billing.dlq'];

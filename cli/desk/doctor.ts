@@ -1,14 +1,14 @@
 // What `doctor` checks for the command `desk`.
-import { destinationIn } from '../config/database.ts';
-import { runDoctor } from '../doctor/doctor.ts';
-import { createReport, type Finding } from '../doctor/finding.ts';
-import { adaptConfig } from '../plugins/preset/adapt.ts';
-import { reasonOf } from '../runtime/errors.ts';
-import { openDesk } from './desk-config.ts';
-import type { DeskFlags } from './desk-flags.ts';
-import { checkPatterns } from './desk-patterns.ts';
-import { requireOwnBroker } from './desk-run.ts';
-import { settingsIn } from './desk-settings.ts';
+import { destinationIn } from '../../config/database.ts';
+import { runDoctor } from '../../doctor/doctor.ts';
+import { createReport, type Finding } from '../../doctor/finding.ts';
+import { adaptConfig } from '../../plugins/preset/adapt.ts';
+import { reasonOf } from '../../runtime/errors.ts';
+import { openDesk } from './config.ts';
+import type { DeskFlags } from './flags.ts';
+import { checkPatterns } from './patterns.ts';
+import { requireOwnBroker } from './run.ts';
+import { settingsIn } from './settings.ts';
 
 export async function examineDesk(flags: DeskFlags, given: NodeJS.ProcessEnv): Promise<Finding[]> {
   const own: Finding[] = [];
