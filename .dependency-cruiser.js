@@ -5,7 +5,7 @@ const LEVELS = [
   ['runtime/'],
   ['messages/'],
   ['config/', 'db/', 'rabbitmq/'],
-  ['tables/'],
+  ['desk/', 'tables/'],
   ['apis/', 'consumer/', 'kafka-relay/', 'local/'],
   ['doctor/'],
   ['plugins/'],

@@ -19,12 +19,7 @@ import type { ShortRun } from './consumer/until-idle/run.ts';
 import type { StoreSteps } from './plugins/preset/migrate.ts';
 import type { Finding } from './doctor/finding.ts';
 import type { AnyKind } from './messages/message-kind.ts';
-import type {
-  DeadLettersOptions,
-  ImportOptions,
-  ImportPreview,
-  ImportReport,
-} from './plugins/queues/dead-letters/options.ts';
+import type { DeadLettersOptions, ImportOptions, ImportPreview, ImportReport } from './plugins/desk/options.ts';
 import { adaptConfig, adaptKinds } from './plugins/preset/adapt.ts';
 import { originOf } from './plugins/preset/source.ts';
 import { configOfList, isList } from './plugins/preset/without-config.ts';
@@ -59,7 +54,7 @@ export type { Finding, RepublishOptions, RepublishReport, StoreSteps, VerifyOpti
 export { orderRow } from './plugins/orders/handler.ts';
 export { order } from './plugins/orders/kind.ts';
 export type { Order, OrderMessage } from './plugins/orders/message.ts';
-export { deadLettersOf } from './plugins/queues/dead-letters/kind.ts';
+export { deadLettersOf } from './plugins/desk/kind.ts';
 export type { DeadLettersOptions, ImportOptions, ImportPreview, ImportReport };
 export {
   deskUser,

@@ -4,7 +4,7 @@ import { AT_ONCE, QUICK_AT_ONCE } from './test/harness/at-once.ts';
 import { LongestFirst } from './test/runners/longest-first.ts';
 
 const ANYWHERE =
-  '{runtime,messages,config,tables,plugins,demo,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,site,test}/**/*';
+  '{runtime,messages,config,desk,tables,plugins,demo,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,site,test}/**/*';
 /** The integration tests of `make test`: a message's way from its sender to its result or the desk, and the main job. */
 const CORE = [
   'consumer/{crashes,follow-ups}.integration.test.ts',
@@ -29,7 +29,7 @@ const TOOLING = [
 const THIRD_PARTY = [
   'test/package/frameworks.e2e.test.ts',
   'test/package/light-sources.e2e.test.ts',
-  'plugins/queues/dead-letters/frameworks/services.e2e.test.ts',
+  'desk/frameworks/services.e2e.test.ts',
   'test/e2e/bun.e2e.test.ts',
 ];
 

@@ -14,7 +14,7 @@ import { withClient } from '../db/pool.ts';
 import { lanesOf } from './lanes.ts';
 import { copyOf } from './source-table.ts';
 import { ordersSource } from '../plugins/orders/source/source.ts';
-import { queueInlet } from '../plugins/queues/reader.ts';
+import { queueInlet } from '../rabbitmq/foreign/reader.ts';
 import { openConnection } from '../rabbitmq/connection.ts';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { createClosers } from '../runtime/lifecycle.ts';

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { PassThrough } from 'node:stream';
 import type { Channel, ChannelModel } from 'amqplib';
 import { expect, test } from 'vitest';
-import { plainHeaders } from '../plugins/queues/headers.ts';
+import { plainHeaders } from './foreign/headers.ts';
 import { type Entry, long, nested, scalar, sized, table, text } from './field-tables.fixture.ts';
 import { MAX_DEPTH } from './field-tables.ts';
 import { acceptAllHeaders, type FrameReader, getMessage } from './frames.ts';

@@ -10,7 +10,7 @@ import type { HttpServer } from '../http/http-server.ts';
 import type { PageAdditions } from '../pages/markup.ts';
 import type { Accept } from './accept.ts';
 import type { SourceListing } from './balance/unaccounted.ts';
-import type { LetterEditor } from './dead-letters/editor.ts';
+import type { LetterEditor } from './desk/editor.ts';
 import type { ListContent } from './feed/messages.ts';
 import type { SignUp } from './access/routes.ts';
 import type { AddedDetails } from './messages/details.ts';

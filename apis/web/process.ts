@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { webShares } from '../../db/destination/budgets.ts';
-import { learnVirtualHosts } from '../../db/destination/dead-letters/origins.ts';
+import { learnVirtualHosts } from '../../desk/store/origins.ts';
 import { poolFor } from '../../db/shared-pool.ts';
 import { checkBrokerSettings, withAttemptLog } from '../../config/broker.ts';
 import { withPrefixHints } from '../../config/settings.ts';

@@ -1,5 +1,5 @@
 // Finds the virtual host of another program's queue, and its name there, from the name under which we show it.
-import { readVirtualHostNames } from '../../db/destination/dead-letters/origins.ts';
+import { readVirtualHostNames } from '../../desk/store/origins.ts';
 import type { Database } from '../../db/pool.ts';
 import { isForeign, type Kinds, namesOfForeign } from '../../messages/message-kind.ts';
 import { nameInBroker, type QueueAddress } from '../../messages/virtual-hosts.ts';

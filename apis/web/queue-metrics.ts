@@ -1,7 +1,7 @@
 // Exports the letters of other programs by the queue in which they died. We keep their dead-letter queues empty, so these gauges replace
 // the queue lengths on which teams had their alerts.
 import type { Registry } from 'prom-client';
-import { countLettersByQueue } from '../../db/destination/dead-letters/queue-counts.ts';
+import { countLettersByQueue } from '../../desk/store/queue-counts.ts';
 import { namesOfForeign } from '../../messages/message-kind.ts';
 import { shareReading } from '../../runtime/abort.ts';
 import { createMeters } from '../../runtime/meters.ts';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import type { ConfirmChannel } from 'amqplib';
-import type { Explanation } from '../../apis/web/dead-letters/explanation.ts';
+import type { Explanation } from '../../apis/web/desk/explanation.ts';
 import { queryOnce } from '../../test/harness/query-once.ts';
 import { OPERATOR } from '../../test/harness/secret.ts';
 import { inWords, keepResult } from '../figures.ts';

@@ -5,7 +5,7 @@ import type { Static } from 'typebox';
 import { titleOfSource } from '../../messages/source-title.ts';
 import { EXIT } from './client.ts';
 import type { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
-import type { LetterDraft } from '../../apis/web/dead-letters/editor.ts';
+import type { LetterDraft } from '../../apis/web/desk/editor.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { WaitOptions } from '../web-command.ts';
 import { flagsFor } from './foreign-letter.ts';

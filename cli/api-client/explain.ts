@@ -1,5 +1,5 @@
 // `dead-letters explain`. Fields are other people's text, and must stay text in a terminal and in a shell.
-import type { Explanation } from '../../apis/web/dead-letters/explanation.ts';
+import type { Explanation } from '../../apis/web/desk/explanation.ts';
 import { counted } from '../../runtime/progress.ts';
 import { shellWord } from '../../runtime/shell.ts';
 import { EXIT } from './client.ts';

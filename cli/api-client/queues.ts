@@ -1,5 +1,5 @@
 // The queues of other programs, for `dead-letters queues` and `status`.
-import type { Queue } from '../../apis/web/dead-letters/queues.ts';
+import type { Queue } from '../../apis/web/desk/queues.ts';
 import { DEATHS } from '../../messages/foreign-death.ts';
 import type { ListOptions } from '../web-command.ts';
 import { type Listed, printList } from './lists.ts';

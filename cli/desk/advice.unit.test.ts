@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { planIn } from '../../plugins/queues/plan/plan.fixture.ts';
+import { planIn } from '../../desk/plan/plan.fixture.ts';
 import { type Described, surveyLike } from '../../rabbitmq/survey.fixture.ts';
 import { describeAdvice } from './advice.ts';
 

@@ -1,10 +1,16 @@
 import { copyFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { startService } from '../../desk/service.fixture.ts';
 import { openConnection, userOf } from '../../rabbitmq/connection.ts';
 import { remedyForManagement } from '../../rabbitmq/hazards/hazard.ts';
 import { managementOf } from '../../rabbitmq/management.ts';
-import { createCertificate, hasOpenssl, type Pair, UNLESS_OPENSSL, withQuery } from '../../test/harness/certificates.ts';
+import {
+  createCertificate,
+  hasOpenssl,
+  type Pair,
+  UNLESS_OPENSSL,
+  withQuery,
+} from '../../test/harness/certificates.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';

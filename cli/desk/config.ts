@@ -3,7 +3,7 @@ import { destinationIn } from '../../config/database.ts';
 import { environmentOf } from '../../config/define.ts';
 import { loadProjectSettings } from '../../config/project-settings.ts';
 import { findConfig } from '../../config/toolchain.ts';
-import { hasServed } from '../../db/destination/dead-letters/origins.ts';
+import { hasServed } from '../../desk/store/origins.ts';
 import { isTiedToBroker } from '../../db/destination/recovery/pairing.ts';
 import { deadLettersOf, defineConfig, slack, webhook } from '../../index.ts';
 import { DESK_KIND } from '../../messages/virtual-hosts.ts';

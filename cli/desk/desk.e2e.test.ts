@@ -4,7 +4,7 @@ import { conditionOfSelection } from '../../db/destination/dead-letters/selectio
 import { deadLettersOf, defineConfig, startConsumer, startWeb } from '../../index.ts';
 import { freePort } from '../../local/services/ports.ts';
 import { DESK_KIND } from '../../messages/virtual-hosts.ts';
-import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { startService } from '../../desk/service.fixture.ts';
 import { queryOnce } from '../../test/harness/query-once.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';

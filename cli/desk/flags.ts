@@ -1,7 +1,7 @@
 // The flags that stand for the config of a desk. `desk` and `doctor` both take them.
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { LONGEST_DELAY } from '../../messages/failure.ts';
-import { faultOfLink } from '../../messages/fields/links.ts';
+import { faultOfLink } from '../../desk/fields/links.ts';
 import { ConfigurationError, isDuration, parseDuration } from '../../runtime/configuration.ts';
 
 export interface DeskFlags {

@@ -5,7 +5,7 @@ import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
 import { deadLettersOf, defineConfig, importQueue, startConsumer } from '../../index.ts';
 import { nodeProgram } from '../../local/services/node-program.ts';
 import type { PlanOfHost } from '../../plugins/preset/desk.ts';
-import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { startService } from '../../desk/service.fixture.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { withoutSettings } from '../../test/harness/environment.ts';
 import { eventually } from '../../test/harness/eventually.ts';

@@ -3,7 +3,7 @@ import type { ConfirmChannel } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
 import { deadLettersOf, defineConfig, startConsumer } from '../../index.ts';
-import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { startService } from '../../desk/service.fixture.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';
 import { queryOnce } from '../../test/harness/query-once.ts';

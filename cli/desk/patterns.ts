@@ -5,7 +5,7 @@ import {
   noteMatchedPatterns,
   readMatchedPatterns,
   readQueuesOfLetters,
-} from '../../db/destination/dead-letters/matched-patterns.ts';
+} from '../../desk/store/matched-patterns.ts';
 import type { Pool } from '../../db/pool.ts';
 import { matchesQueue } from '../../messages/virtual-hosts.ts';
 import { brokerIn, findUnmatched, homeOf, matchesNothing, withDatabase } from '../../plugins/preset/desk.ts';

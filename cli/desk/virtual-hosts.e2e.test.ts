@@ -1,7 +1,7 @@
 // One desk for several virtual hosts whose queues have the same names.
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
-import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { startService } from '../../desk/service.fixture.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';

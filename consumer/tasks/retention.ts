@@ -1,5 +1,5 @@
 import { readConfigs } from '../../db/destination/configs.ts';
-import { learnVirtualHosts } from '../../db/destination/dead-letters/origins.ts';
+import { learnVirtualHosts } from '../../desk/store/origins.ts';
 import { readLanes } from '../../db/destination/lanes.ts';
 import { advanceHorizons, type Passage, ROUNDS } from '../../db/destination/retention/horizons.ts';
 import { PARTS, type Rules } from '../../db/destination/retention/parts.ts';

@@ -6,7 +6,7 @@ import { resolvePrefixed } from '../../config/settings.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { checkArguments, STRINGS } from '../../runtime/arguments.ts';
 import { requireFilesInBundle } from '../../runtime/package-files.ts';
-import type { ImportOptions, ImportPreview, ImportReport } from '../queues/dead-letters/options.ts';
+import type { ImportOptions, ImportPreview, ImportReport } from '../desk/options.ts';
 import { adaptConfig, adaptKinds } from './adapt.ts';
 import { CONFIG, ENV, IMPORT_OPTIONS, REPUBLISH_OPTIONS, VERIFY_OPTIONS } from './arguments.ts';
 import type { StoreSteps } from './migrate.ts';
@@ -136,7 +136,7 @@ export async function importQueue(
   options: ImportOptions,
 ): Promise<ImportReport> {
   checkArguments('importQueue', { env: [env, ENV], config: [config, CONFIG], options: [options, IMPORT_OPTIONS] });
-  const { importQueue: run } = await import('../queues/dead-letters/importing/import.ts');
+  const { importQueue: run } = await import('../queues/importing/import.ts');
   return run(environmentOf(config, env), config.kinds, options);
 }
 
@@ -158,7 +158,7 @@ export async function previewImport(
   options: ImportOptions,
 ): Promise<ImportPreview> {
   checkArguments('previewImport', { env: [env, ENV], config: [config, CONFIG], options: [options, IMPORT_OPTIONS] });
-  const { previewImport: run } = await import('../queues/dead-letters/importing/preview.ts');
+  const { previewImport: run } = await import('../queues/importing/preview.ts');
   return run(environmentOf(config, env), config.kinds, options);
 }
 

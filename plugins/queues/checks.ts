@@ -32,12 +32,19 @@ import { reasonOf } from '../../runtime/errors.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { redriveExchangeOf } from '../../rabbitmq/redrive-exchange.ts';
-import { inspectQueue, managementOfQueue, NO_COUNTS, surveyorOf, unlessRefused, useBy } from './inspect.ts';
-import { candidatesIn, unmatchedIn } from './plan/candidates.ts';
-import type { Look } from './plan/look.ts';
-import { matchesNothing, needsManagement, type Selection } from './plan/matches.ts';
-import { observeOnce } from './plan/read.ts';
-import { matchesOfKind, readersOf, selectionOf } from './plan/selection.ts';
+import {
+  inspectQueue,
+  managementOfQueue,
+  NO_COUNTS,
+  surveyorOf,
+  unlessRefused,
+  useBy,
+} from '../../rabbitmq/foreign/inspect.ts';
+import { candidatesIn, unmatchedIn } from '../../desk/plan/candidates.ts';
+import type { Look } from '../../desk/plan/look.ts';
+import { matchesNothing, needsManagement, type Selection } from '../../desk/plan/matches.ts';
+import { observeOnce } from '../../desk/plan/read.ts';
+import { matchesOfKind, readersOf, selectionOf } from '../../desk/plan/selection.ts';
 import {
   brokerUrlOf,
   faultOfQueue,
@@ -47,8 +54,8 @@ import {
   type ReadQueue,
   readQueueOf,
   virtualHostNameOf,
-} from './queue.ts';
-import { connectTo } from './reader.ts';
+} from '../../rabbitmq/foreign/queue.ts';
+import { connectTo } from '../../rabbitmq/foreign/reader.ts';
 
 /** The test publish timeout, in milliseconds. During a resource alarm, the broker stops responding to connections that publish. */
 const PUBLISH_TIMEOUT = 3_000;

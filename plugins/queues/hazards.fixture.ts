@@ -4,7 +4,7 @@ import { createReport, type Finding } from '../../doctor/finding.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { RunningBroker } from '../../test/harness/vhosts.ts';
 import { checksOfQueues } from './checks.ts';
-import { startSystem } from './dead-letters/system.fixture.ts';
+import { startSystem } from '../../desk/system.fixture.ts';
 
 /** Starts a system that stops when the test ends. */
 export async function systemFor(broker: RunningBroker | undefined, setup: Parameters<typeof startSystem>[1]) {

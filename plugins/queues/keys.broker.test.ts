@@ -6,7 +6,7 @@ import { receivedMessageOf } from '../../messages/incoming.ts';
 import { idOfReceived } from '../../messages/outgoing.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, eachBroker } from '../../test/harness/vhosts.ts';
-import { connectTo } from './reader.ts';
+import { connectTo } from '../../rabbitmq/foreign/reader.ts';
 import { incomingOf } from './store.ts';
 
 /** amqplib can only write UTF-8, so this placeholder is replaced on its way to the socket. */

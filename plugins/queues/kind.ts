@@ -4,9 +4,9 @@ import { defineKind } from '../../messages/define-kind.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import { receivedOf } from '../../messages/received.ts';
 import { faultOfOptions, isSynchronous } from '../../runtime/options.ts';
-import { decodeDelivery, type Decoding, typeOf } from './decode.ts';
+import { decodeDelivery, type Decoding, typeOf } from '../../rabbitmq/foreign/decode.ts';
 import type { From, QueueDelivery } from '../../messages/from.ts';
-import { foreignQueueOf } from './queue.ts';
+import { foreignQueueOf } from '../../rabbitmq/foreign/queue.ts';
 
 const FUNCTIONS = ['decode', 'key', 'type'] as const;
 const OPTIONS = ['queue', 'exchange', 'routingKey', 'url', 'source', ...FUNCTIONS];

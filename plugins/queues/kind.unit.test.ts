@@ -8,8 +8,8 @@ import { readContent } from '../../messages/content.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
 import { type AnyKind, kindsOf } from '../../messages/message-kind.ts';
 import { receivedOf } from '../../messages/received.ts';
-import { plainHeaders } from './headers.ts';
-import { faultOfQueue, queuesOf, sourceOfQueue } from './queue.ts';
+import { plainHeaders } from '../../rabbitmq/foreign/headers.ts';
+import { faultOfQueue, queuesOf, sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
 import { incomingOf } from './store.ts';
 
 const handle = () => undefined;

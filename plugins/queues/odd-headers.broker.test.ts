@@ -6,7 +6,7 @@ import { joinProperties, publishRaw, rawPropertiesOf, splitProperties } from '..
 import { eventually } from '../../test/harness/eventually.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
 import { eachBroker } from '../../test/harness/vhosts.ts';
-import { giveLettersBack } from './dead-letters/sending/give-back.ts';
+import { giveLettersBack } from '../../desk/give-back/give-back.ts';
 import { fill, systemFor } from './hazards.fixture.ts';
 
 function send(channel: ConfirmChannel, routingKey: string, headers: Entry[], body: object = {}) {

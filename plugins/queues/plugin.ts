@@ -1,6 +1,6 @@
 // Every config loads this module, so it imports the plugin's parts lazily.
 import type { Plugin } from '../../messages/plugin.ts';
-import { collisionsOf, faultsOfQueues } from './queue.ts';
+import { collisionsOf, faultsOfQueues } from '../../rabbitmq/foreign/queue.ts';
 
 /** Consumes the queue of every kind that sets `reads`. */
 export const queuesPlugin: Plugin = {

@@ -7,8 +7,8 @@ import { escapeUnicode } from '../../messages/failure.ts';
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { readQueue } from '../../rabbitmq/management.ts';
 import { inTime } from '../../runtime/abort.ts';
-import { NO_COUNTS, readCounts, unlessRefused } from './inspect.ts';
-import type { ForeignQueue } from './queue.ts';
+import { NO_COUNTS, readCounts, unlessRefused } from '../../rabbitmq/foreign/inspect.ts';
+import type { ForeignQueue } from '../../rabbitmq/foreign/queue.ts';
 
 /** How long a reader's claim on the queue lasts, in ms. Renewed after `RENEWED_AFTER`. Shutdown waits up to `RELEASE_TIMEOUT` to release it. */
 const CLAIM_TIME = 10_000;

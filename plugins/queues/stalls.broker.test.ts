@@ -6,7 +6,7 @@ import { callManagement } from '../../test/harness/management.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
 import { eachBroker } from '../../test/harness/vhosts.ts';
 import { fill, idsOf, readyIn, startSlowService, systemFor } from './hazards.fixture.ts';
-import * as stalls from './stalls.ts';
+import * as stalls from '../../rabbitmq/foreign/stalls.ts';
 
 /** In milliseconds. The test of false alarms needs a limit that a busy machine does not reach. */
 const SHORT_LIMIT = 3_000;

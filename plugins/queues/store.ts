@@ -11,9 +11,9 @@ import type { Lanes } from '../../messages/lanes.ts';
 import type { RetryPolicy } from '../../messages/retries.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
-import type { Books } from './dead-letters/reading/bookkeeping.ts';
-import { decodeDelivery } from './decode.ts';
-import { describeDelivery } from './headers.ts';
+import type { Books } from '../../desk/read/bookkeeping.ts';
+import { decodeDelivery } from '../../rabbitmq/foreign/decode.ts';
+import { describeDelivery } from '../../rabbitmq/foreign/headers.ts';
 
 export interface StoreOptions {
   kind: AnyKind;

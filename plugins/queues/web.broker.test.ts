@@ -6,7 +6,7 @@ import { createWebPool } from '../../db/destination/pool.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, eachBroker } from '../../test/harness/vhosts.ts';
-import { deadLettersOf } from './dead-letters/kind.ts';
+import { deadLettersOf } from '../desk/kind.ts';
 import { defineConfig } from '../../index.ts';
 import { queuesPart } from './web.ts';
 

@@ -5,12 +5,12 @@ import { brokerOf } from '../../rabbitmq/declare.ts';
 import { realName } from '../../rabbitmq/topology.ts';
 import { readConfiguration } from '../../runtime/configuration.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
-import { inspectQueue, type Probe, probeQueue, surveyorOf, useBy } from './inspect.ts';
-import { reviewMatches } from './plan/review.ts';
-import { readersOf } from './plan/selection.ts';
-import { queuesOf, readQueueOf } from './queue.ts';
-import { connectTo } from './reader.ts';
-import { reportOf, viewOf } from './report.ts';
+import { inspectQueue, type Probe, probeQueue, surveyorOf, useBy } from '../../rabbitmq/foreign/inspect.ts';
+import { reviewMatches } from '../../desk/plan/review.ts';
+import { readersOf } from '../../desk/plan/selection.ts';
+import { queuesOf, readQueueOf } from '../../rabbitmq/foreign/queue.ts';
+import { connectTo } from '../../rabbitmq/foreign/reader.ts';
+import { reportOf, viewOf } from '../../rabbitmq/foreign/report.ts';
 
 /** Every probe makes the broker log an error, so its result is reused for this many milliseconds. */
 const PROBE_INTERVAL = 60_000;

@@ -3,7 +3,7 @@ import { deadLettersOf, importQueue, previewImport } from '../../index.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { eachBroker } from '../../test/harness/vhosts.ts';
 import { diagnose, fill, idsOf, readyIn, systemFor } from './hazards.fixture.ts';
-import { readPlan } from './plan/read.ts';
+import { readPlan } from '../../desk/plan/read.ts';
 
 for (const { title, broker } of eachBroker()) {
   describe.skipIf(broker === undefined)(title, () => {

@@ -10,7 +10,7 @@ import {
   LetterSummary,
   type LetterGroup,
 } from '../../apis/web/dead-letters/dead-letters.ts';
-import { deathsAndSendsOf } from '../../apis/web/dead-letters/deaths-and-sends.ts';
+import { deathsAndSendsOf } from '../../apis/web/desk/deaths-and-sends.ts';
 import { type LetterFilter } from '../../apis/web/dead-letters/filter.ts';
 import { LetterDetails, type Letter } from '../../apis/web/dead-letters/letter.ts';
 import { MessageDetails } from '../../apis/web/messages/details.ts';

@@ -1,8 +1,8 @@
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { deadLettersOf } from '../../index.ts';
-import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
-import { startSystem } from '../../plugins/queues/dead-letters/system.fixture.ts';
+import { startService } from '../../desk/service.fixture.ts';
+import { startSystem } from '../../desk/system.fixture.ts';
 import { eventually } from '../harness/eventually.ts';
 import { OPERATOR } from '../harness/secret.ts';
 import { installedBroker } from '../harness/vhosts.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { deadLettersOf } from '../../index.ts';
-import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { startService } from '../../desk/service.fixture.ts';
 import { systemFor } from '../../plugins/queues/hazards.fixture.ts';
 import { eventually } from '../harness/eventually.ts';
 import { OPERATOR } from '../harness/secret.ts';

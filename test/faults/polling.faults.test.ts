@@ -1,6 +1,6 @@
 // A pattern visits each queue on a new channel. On a cluster, closing that channel races with the last acknowledgment.
 import { expect, onTestFinished, test } from 'vitest';
-import { queueInlet } from '../../plugins/queues/reader.ts';
+import { queueInlet } from '../../rabbitmq/foreign/reader.ts';
 import { type BrokerConnection, openConnection } from '../../rabbitmq/connection.ts';
 import { privateCluster } from '../harness/private-cluster.ts';
 import { createVhost, withChannel } from '../harness/vhosts.ts';

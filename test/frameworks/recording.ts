@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Message, Options } from 'amqplib';
 
-export const RECORDINGS = join(import.meta.dirname, '../../plugins/queues/dead-letters/frameworks/recordings');
+export const RECORDINGS = join(import.meta.dirname, '../../desk/frameworks/recordings');
 
 type Table = Record<string, unknown>;
 

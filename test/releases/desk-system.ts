@@ -5,7 +5,7 @@ import { expect } from 'vitest';
 import { definitionOf } from '../../cli/desk/config.ts';
 import type { DeskFlags } from '../../cli/desk/flags.ts';
 import { defineConfig, startConsumer, startWeb } from '../../index.ts';
-import { startService } from '../../plugins/queues/dead-letters/service.fixture.ts';
+import { startService } from '../../desk/service.fixture.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';

@@ -22,6 +22,7 @@ const FOLDERS = [
   'plugins',
   'rabbitmq',
   'runtime',
+  'desk',
   'tables',
   'test',
   'testing',

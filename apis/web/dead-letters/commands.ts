@@ -26,13 +26,13 @@ import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
 import { dryRun, DryRunAnswer } from './dry-run.ts';
-import { LetterChanges } from './editor.ts';
-import { registerForeignEdit } from './foreign-edit.ts';
+import { LetterChanges } from '../desk/editor.ts';
+import { registerForeignEdit } from '../desk/foreign-edit.ts';
 import { abortedOnClose, bodyOf, onDestination, plainText } from '../requests.ts';
 import { MessageParams, strict } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
 import { placementOfLetter } from './placements.ts';
-import { requireTarget } from './redirect.ts';
+import { requireTarget } from '../desk/redirect.ts';
 import { countUnknownFates, type LeftOut, nothingSelected, readSelection, SelectionAsked } from './selection.ts';
 
 const comment = Type.Optional(Type.String({ maxLength: 1_000, description: 'A reason for the history.' }));

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { startOperation } from '../../../db/destination/dead-letters/commands.ts';
 import { kindsOf } from '../../../messages/message-kind.ts';
 import { order as orderKind } from '../../../plugins/orders/kind.ts';
-import { deadLettersOf } from '../../../plugins/queues/dead-letters/kind.ts';
+import { deadLettersOf } from '../../../plugins/desk/kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { installedBroker } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';

@@ -19,8 +19,8 @@ import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uui
 import type { Services } from '../services.ts';
 import { registerExport } from './export.ts';
 import { filterFields, ForeignFields, type Reader, resolveLetterFilter, Unread } from './filter.ts';
-import { Preview, readPreviews } from './letter-content.ts';
-import { shownFacts } from './letter-facts.ts';
+import { Preview, readPreviews } from '../desk/letter-content.ts';
+import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
 
 const tags = ['desk'];

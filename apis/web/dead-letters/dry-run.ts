@@ -16,8 +16,8 @@ import { byKind, sumOf } from '../by-kind.ts';
 import { foreignLettersIn } from '../plugin.ts';
 import { named, shown } from '../schemas.ts';
 import { Unread } from './filter.ts';
-import { Candidates, Caveat, createForecaster, type Forecast, Target } from './forecast.ts';
-import { requireTarget } from './redirect.ts';
+import { Candidates, Caveat, createForecaster, type Forecast, Target } from '../desk/forecast.ts';
+import { requireTarget } from '../desk/redirect.ts';
 import { UnknownFates } from './selection.ts';
 
 export const DryRunAnswer = named('DryRunAnswer', {

@@ -7,7 +7,7 @@ import { withoutHidden } from '../messages/content.ts';
 import { abortedOnClose, onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
 import { filterFields, resolveLetterFilter, Unread } from './filter.ts';
-import { shownFacts } from './letter-facts.ts';
+import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices } from './letter.ts';
 
 /** Page limits: the maximum number of dead letters and their maximum total body size. */

@@ -1,11 +1,11 @@
 // The dead-letter filter shared by list routes and operations.
 import Type, { type Static } from 'typebox';
 import type { Condition, DeadLetterFilter, LetterOrder } from '../../../db/destination/dead-letters/dead-letters.ts';
-import { searchLetters } from '../../../db/destination/dead-letters/search.ts';
+import { searchLetters } from '../../../desk/fields/scan.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { isPlain } from '../../../messages/failure.ts';
 import { wantedOf } from '../../../messages/fields/search.ts';
-import { readWhere, TESTS, type Where, WhereError } from '../../../messages/fields/where.ts';
+import { readWhere, TESTS, type Where, WhereError } from '../../../desk/fields/where.ts';
 import { DEATHS, type ForeignDeath } from '../../../messages/foreign-death.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
@@ -13,8 +13,8 @@ import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
 import { onDestination } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
-import { FateName } from './letter-facts.ts';
-import { requireKnownFields } from './known-fields.ts';
+import { FateName } from '../desk/letter-facts.ts';
+import { requireKnownFields } from '../desk/known-fields.ts';
 
 export const LetterState = Type.Enum(['dead', 'discarded'], {
   description: 'dead: needs a decision by an operator. discarded: abandoned, with a reason.',

@@ -37,11 +37,11 @@ import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
-import { deathsAndSendsOf } from './deaths-and-sends.ts';
+import { deathsAndSendsOf } from '../desk/deaths-and-sends.ts';
 import { ForeignFields, LetterState } from './filter.ts';
-import { createForecaster, Forecast } from './forecast.ts';
-import { ContentFields, shownContent } from './letter-content.ts';
-import { FactFields, shownFacts } from './letter-facts.ts';
+import { createForecaster, Forecast } from '../desk/forecast.ts';
+import { ContentFields, shownContent } from '../desk/letter-content.ts';
+import { FactFields, shownFacts } from '../desk/letter-facts.ts';
 
 const tags = ['desk'];
 /** A letter is shown without its target if its broker takes longer than this many milliseconds. */

@@ -23,7 +23,7 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { currentName, KindAsked, namesAsked } from '../by-kind.ts';
 import type { Services } from '../services.ts';
 import { LetterFilter, Unread } from './filter.ts';
-import { FateName } from './letter-facts.ts';
+import { FateName } from '../desk/letter-facts.ts';
 import { Death } from './letter.ts';
 import { UnknownFates } from './selection.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';

@@ -27,7 +27,7 @@ import { retry } from '../../../runtime/keep-running.ts';
 import { createTasks, type Task } from '../../../runtime/tasks.ts';
 import type { Services } from '../services.ts';
 import { placementsOf } from './placements.ts';
-import { redirectLetters } from './redirect.ts';
+import { redirectLetters } from '../desk/redirect.ts';
 import type { DeskTransport } from '../transport/transport.ts';
 
 /** Each process loads up to `MAX_RUNNING` running operations, and works on `AT_ONCE` of them concurrently. */

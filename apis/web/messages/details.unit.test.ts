@@ -5,7 +5,7 @@ import { KindsByName, kindsOf } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { copyOf } from '../../../messages/source-table.ts';
 import { order } from '../../../plugins/orders/kind.ts';
-import { deadLettersOf } from '../../../plugins/queues/dead-letters/kind.ts';
+import { deadLettersOf } from '../../../plugins/desk/kind.ts';
 import { orderOf } from '../../../plugins/orders/web/fields.ts';
 import { type KnownMessage, MessageDetails, messageDetails } from './details.ts';
 import type { LetterSend } from './sends.ts';

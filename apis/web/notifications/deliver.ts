@@ -1,7 +1,7 @@
 // Delivers the notifications that are queued for a channel.
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import type { Condition } from '../../../db/destination/dead-letters/dead-letters.ts';
-import { readVirtualHostNames } from '../../../db/destination/dead-letters/origins.ts';
+import { readVirtualHostNames } from '../../../desk/store/origins.ts';
 import {
   type Leased,
   leaseNotification,
@@ -15,7 +15,7 @@ import { backoffDelay, inTime, unlessAborted } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { currentName } from '../by-kind.ts';
-import { explainLetters } from '../dead-letters/explain.ts';
+import { explainLetters } from '../../../desk/explain/letters.ts';
 import type { Masking } from '../masking.ts';
 import type { WebMetrics } from '../metrics.ts';
 import type { Counted } from './counted.ts';

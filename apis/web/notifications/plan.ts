@@ -1,7 +1,7 @@
 // Compares the current problems with those already tracked for a channel, and queues notifications about the changes.
 import { isDeepStrictEqual } from 'node:util';
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
-import { readVirtualHostNames } from '../../../db/destination/dead-letters/origins.ts';
+import { readVirtualHostNames } from '../../../desk/store/origins.ts';
 import {
   beginCheck,
   type CauseCount,

@@ -1,5 +1,5 @@
 // Limits a channel to the queues and kinds that its options name.
-import { listQueuesWithLetters } from '../../../db/destination/dead-letters/queue-counts.ts';
+import { listQueuesWithLetters } from '../../../desk/store/queue-counts.ts';
 import type { Database } from '../../../db/pool.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { matchesQueue, splitKindName } from '../../../messages/virtual-hosts.ts';

@@ -1,9 +1,9 @@
 // Gathers the system state that is shared by the overview and all notification channels. problems.ts interprets it.
 import { readTopCauses } from '../../../db/destination/by-kind.ts';
-import { readFloods } from '../../../db/destination/dead-letters/floods.ts';
+import { readFloods } from '../../../desk/store/floods.ts';
 import { countUnknownFates, type UnknownFates } from '../../../db/destination/dead-letters/fates.ts';
 import { readWaitingRedrives, type WaitingRedrive } from '../../../db/destination/dead-letters/operations.ts';
-import { learnVirtualHosts } from '../../../db/destination/dead-letters/origins.ts';
+import { learnVirtualHosts } from '../../../desk/store/origins.ts';
 import { type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
 import { findOverdue } from '../../../db/destination/scheduler/keyed-schedules.ts';
 import { countDeclined, type DeclinedCount } from '../../../db/destination/steps/declined.ts';

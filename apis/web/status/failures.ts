@@ -4,7 +4,7 @@ import {
   readWaitingRetries,
   type RetriedQueue,
   type WaitingRetries,
-} from '../../../db/destination/dead-letters/retried.ts';
+} from '../../../desk/store/retried.ts';
 import { type FailureStreak, findFailureStreaks, readRetryErrors } from '../../../db/destination/status/failures.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { storableError } from '../../../messages/failure.ts';

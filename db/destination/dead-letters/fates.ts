@@ -1,8 +1,8 @@
 // Reads what became of our sends of other programs' letters, for the desk and the status.
 import type { NotRetried, SendOrigin, SendState } from '../../../messages/letter-facts.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
-import { encodeQueue } from './sends.ts';
-import { IS_GIVEN_BACK } from './sent-back.ts';
+import { encodeQueue } from '../../../desk/store/sends.ts';
+import { IS_GIVEN_BACK } from '../../../desk/store/sent-back.ts';
 
 /** A send that ends in one of these states returns its letter to the desk, although the letter has not died again. */
 export const FATES = ['not_sent', 'unknown'] as const satisfies SendState[];

@@ -3,7 +3,7 @@ import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { KEYED_PREFIX } from '../../../messages/outgoing.ts';
 import { type PoolClient, rowsOf } from '../../pool.ts';
 import { IS_EDITED } from '../dead-letters/dead-letters.ts';
-import { IS_SET_ASIDE } from '../dead-letters/queues.ts';
+import { IS_SET_ASIDE } from '../../../desk/store/counts-by-queue.ts';
 import { RELINK_FOLLOW_UPS } from '../erasure/lineage.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { HORIZON } from './horizons.ts';

@@ -9,7 +9,7 @@ import { isRecord } from './message-text.js';
 import { whyNotStarted } from './operation-dialogs.js';
 
 /** @import { Desk, LetterDetails } from './components.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/editor.ts').LetterDraft>} Draft */
+/** @typedef {import('typebox').Static<typeof import('../../../web/desk/editor.ts').LetterDraft>} Draft */
 
 const CODE = { class: 'code-input', spellcheck: 'false', dir: 'ltr', autocapitalize: 'off' };
 

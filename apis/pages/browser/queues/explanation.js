@@ -9,7 +9,7 @@ import { bones, button, foreignText, panel, stateOf } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 
-/** @import { Explanation } from '../../../web/dead-letters/explanation.ts' */
+/** @import { Explanation } from '../../../web/desk/explanation.ts' */
 /** @import { Desk } from '../desk/components.js' */
 /** @import { FilterForm } from '../desk/filter.js' */
 

@@ -2,7 +2,7 @@
 import { html, nothing } from 'lit-html';
 import { foreignText } from '../view/html.js';
 
-/** @import { Queue } from '../../../web/dead-letters/queues.ts' */
+/** @import { Queue } from '../../../web/desk/queues.ts' */
 /** @typedef {import('../view/page.js').Page<typeof import('../text/texts.js').texts & typeof import('../text/queue-texts.js').queueTexts>} QueuePage */
 
 export const FIGURES = /** @type {const} */ (['dead', 'retrying', 'success', 'consumers']);

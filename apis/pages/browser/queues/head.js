@@ -10,7 +10,7 @@ import { createDeathChart } from './deaths.js';
 import { deathsOf, FIGURES, figuresOf, hazardText, lookOf } from './figures.js';
 
 /** @import { Desk } from '../desk/components.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/queues.ts').QueueDetails>} QueueDetails */
+/** @typedef {import('typebox').Static<typeof import('../../../web/desk/queues.ts').QueueDetails>} QueueDetails */
 
 /** Returns the views of the head and of the retries. @param {Desk} desk @param {() => string | undefined} chosen the name of the queue */
 export function createQueueHead(desk, chosen) {

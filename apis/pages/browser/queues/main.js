@@ -15,7 +15,7 @@ import { createSearchBox } from '../view/search-box.js';
 import { startDrawing, withSession } from '../view/session.js';
 import { deathsOf, FIGURES, figuresOf, hazardText, lookOf } from './figures.js';
 
-/** @import { Queue, QueueList } from '../../../web/dead-letters/queues.ts' */
+/** @import { Queue, QueueList } from '../../../web/desk/queues.ts' */
 /** @import { Overview } from '../../../web/status/schema.ts' */
 
 /** How many rows to show at first, and to add with each click. */

@@ -1,0 +1,100 @@
+// Offers the body of another program's letter as text, and turns an operator's correction into the bytes that its service expects.
+import { isDeepStrictEqual } from 'node:util';
+import type { LetterDraft } from '../../apis/web/desk/editor.ts';
+import { BodyError, fieldsOf, MAX_BODY_BYTES } from '../../messages/body.ts';
+import { decodeText, encodeLike, encodingNamed, encodingOf } from '../../messages/charsets.ts';
+import { hideCredentials, restoreCredentials } from '../../messages/credentials.ts';
+import { withBody, withDecodedBody } from '../../messages/fields/body.ts';
+import { charsetOfBytes } from '../fields/read-bytes.ts';
+import type { QueueDelivery } from '../../messages/from.ts';
+import { hideInBody, restoreHidden } from '../../messages/hide.ts';
+import { decodeJson } from '../../messages/incoming.ts';
+import { withSpellings, writeJson } from '../../messages/json.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
+import { receivedOf } from '../../messages/received.ts';
+import type { KeptLetter } from '../letter.ts';
+import { messageOfKept } from '../frameworks/message.ts';
+
+const SIGNATURE = /signature|hmac|digest|checksum|^body-sign$|^content-md5$/i;
+const SIGNED_TOKEN = /^eyJ[\w-]+(\.[\w-]*){2,4}$/;
+
+interface Editable {
+  bytes: Buffer;
+  text: string;
+  charset: string | undefined;
+  /** The properties that declare its character set. */
+  properties: QueueDelivery['properties'];
+}
+
+/** Returns the reason if the body cannot be edited. */
+function editableOf(kind: AnyKind, letter: KeptLetter, envelope: unknown): Editable | string {
+  const { headers = {} } = letter;
+  const bytes = Buffer.from(letter.bytes, 'base64');
+  const declared: Editable['properties'] = letter.properties ?? {};
+  const { contentEncoding = '' } = declared;
+  if (headers.compression !== undefined) return 'it is compressed';
+  if (!/^(identity)?$/i.test(contentEncoding) && (contentEncoding.includes(':') || !encodingNamed(contentEncoding)))
+    return `it is encoded as ${contentEncoding}`;
+  if (bytes.length > MAX_BODY_BYTES) return `it has more than ${MAX_BODY_BYTES} bytes`;
+  // A wrapper is UTF-8, and the properties describe the message inside it.
+  const properties = messageOfKept(letter).wrapper ? {} : declared;
+  const charset = charsetOfBytes(bytes, properties);
+  if (!encodingOf(bytes, charset)) return `its character set ${charset} is unknown`;
+  const text = decodeText(bytes, charset);
+  if (text === undefined) return `it is binary, or not in ${charset ?? 'UTF-8'}`;
+  if (/[^\t\n\r -\u{10ffff}]/u.test(text)) return 'it is binary';
+  const signature = Object.keys(headers).find((name) => SIGNATURE.test(name));
+  if (signature !== undefined) return `its header ${signature} would no longer match`;
+  if (SIGNED_TOKEN.test(text)) return 'it is signed';
+  const { data } = fieldsOf(withDecodedBody(kind, envelope));
+  if (kind.hide && (typeof data !== 'object' || !isDeepStrictEqual(fieldsOf(decodeJson(text)).data, data)))
+    return 'its kind hides fields, so only plain JSON can be edited';
+  return { bytes, text, charset, properties };
+}
+
+export function draftOfBody(
+  kind: AnyKind,
+  letter: KeptLetter,
+  envelope: unknown,
+): Pick<LetterDraft, 'text' | 'charset' | 'refusal'> {
+  const body = editableOf(kind, letter, envelope);
+  if (typeof body === 'string') return { text: null, refusal: body };
+  const editable = { refusal: null, ...(body.charset !== undefined && { charset: body.charset }) };
+  if (kind.hide)
+    return { ...editable, text: writeJson(fieldsOf(hideInBody(kind.hide, withDecodedBody(kind, envelope))).data) };
+  const shown = hideCredentials(withBody(envelope, { format: 'text', text: body.text, bytes: body.bytes.length }));
+  return { ...editable, text: String(fieldsOf(receivedOf(shown)).text) };
+}
+
+/** Throws a `BodyError` if the edit is not allowed. */
+export function editedBytes(kind: AnyKind, letter: KeptLetter, envelope: unknown, given: string): Buffer {
+  const body = editableOf(kind, letter, envelope);
+  if (typeof body === 'string')
+    throw new BodyError(`the body cannot be edited, because ${body}. Have it published again`);
+  // An editor may add a byte order mark. The letter only gets one if it had one.
+  const text = given.replace(/^\uFEFF/, '');
+  if (!text.isWellFormed() || Buffer.byteLength(text) > MAX_BODY_BYTES)
+    throw new BodyError(`the text must be valid Unicode of at most ${MAX_BODY_BYTES} bytes`);
+  const decoded = decodeJson(text);
+  if ('error' in decoded) {
+    if ('data' in decodeJson(body.text)) throw new BodyError(`the body was JSON, but now ${decoded.error}`);
+  } else if (fieldsOf(decoded.data).message_id === fieldsOf(envelope).message_id) {
+    throw new BodyError('the text is our envelope. Give only its field data, which the service should receive');
+  } else if (kind.hide) {
+    const edited = { data: withSpellings(decoded.data, text) };
+    return encode(body, writeJson(fieldsOf(restoreHidden(kind.hide, edited, withDecodedBody(kind, envelope))).data));
+  }
+  return encode(body, restoreCredentials(envelope, body.text, text));
+}
+
+function encode({ bytes: original, properties }: Editable, text: string): Buffer {
+  // The operator may have changed the declaration of an XML document.
+  const charset = charsetOfBytes(Buffer.from(text), properties);
+  if (!encodingOf(original, charset)) throw new BodyError(`the character set ${charset} is unknown. Declare UTF-8`);
+  const bytes = encodeLike(original, text, charset);
+  if (bytes) return bytes;
+  const lacking = [...new Set(text)].find((character) => !encodeLike(original, character, charset));
+  throw new BodyError(
+    `the letter is in ${charset}, which lacks the character "${lacking}". Replace it, or write it as an escape of JSON or XML`,
+  );
+}

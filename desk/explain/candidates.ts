@@ -1,0 +1,130 @@
+// Proposes the conditions that some dead letters have in common: a value, a type, a missing field, a range, or a character in a text.
+import { isPlain } from '../../messages/failure.ts';
+import { type Fields, type FieldValue, isContainer, valuesOf } from '../fields/fields.ts';
+import { isEmpty, numberOf, typeOf, type Where } from '../fields/where.ts';
+import { MIN_GROUP } from './evidence.ts';
+
+/** In characters. A longer text is not proposed as a value. */
+export const LONGEST_VALUE = 200;
+/** For each field, we propose this many of the most frequent values, and as many characters. */
+const PER_FIELD = 12;
+const ROUND_BOUNDS = [10, 100, 1e3, 1e4, 1e5, 1e6, 2 ** 31];
+/** A range of IDs may happen to cover the customers of two countries, but means nothing. */
+const IDENTIFIER = /(^|[._-])(id|no|code|number|zip)$|[a-z](Id|ID|No|Code|Number)$/;
+
+export interface Weighted {
+  fields: Fields;
+  weight: number;
+}
+
+export interface Counted {
+  where: Where;
+  letters: number;
+  weight: number;
+}
+
+/** Returns the text that `=` needs for a value. A shell or a URL could not carry every string. */
+export function textOfValue(value: FieldValue): string | undefined {
+  if (isContainer(value) || value === null || value === '') return undefined;
+  const text = String(value);
+  return text.length <= LONGEST_VALUE && isPlain(text) ? text : undefined;
+}
+
+/** Counts the letters by the values of a field, and returns the heaviest first. */
+export function countBy(
+  letters: readonly Weighted[],
+  { field, operator }: Omit<Where, 'value'>,
+  textsOf: (value: FieldValue) => readonly (string | undefined)[],
+): Counted[] {
+  const counts = new Map<string, Counted>();
+  for (const { fields, weight } of letters)
+    for (const value of new Set(valuesOf(fields, field)?.flatMap(textsOf))) {
+      if (value === undefined) continue;
+      const counted = counts.get(value) ?? { where: { field, operator, value }, letters: 0, weight: 0 };
+      counted.letters += 1;
+      counted.weight += weight;
+      counts.set(value, counted);
+    }
+  return [...counts.values()].sort((a, b) => b.weight - a.weight);
+}
+
+const testsOf = (value: FieldValue) => [typeOf(value), isEmpty(value) ? 'empty' : undefined];
+
+const specialCharactersOf = (value: FieldValue): string[] =>
+  typeof value === 'string' && numberOf(value) === undefined ? (value.match(/[^a-z\d \0\p{Cs}]/giu) ?? []) : [];
+
+export function numbersIn(letters: readonly Fields[], field: string): number[] {
+  const numbers: number[] = [];
+  for (const fields of letters)
+    for (const value of valuesOf(fields, field) ?? []) {
+      const number = Number(numberOf(value));
+      if (Number.isFinite(number)) numbers.push(number);
+    }
+  return numbers;
+}
+
+export const leastOf = (numbers: readonly number[]): number => numbers.reduce((a, b) => Math.min(a, b), Infinity);
+export const greatestOf = (numbers: readonly number[]): number => numbers.reduce((a, b) => Math.max(a, b), -Infinity);
+
+/** Returns the number with the fewest digits that is greater than `low`, and not greater than `high`. */
+export function roundestBetween(low: number, high: number): number {
+  if (low < 0 && high >= 0) return 0;
+  for (let exponent = Math.ceil(Math.log10(Math.max(Math.abs(low), Math.abs(high)))); exponent > -12; exponent -= 1) {
+    const round = Number(`${Math.floor(high / 10 ** exponent)}e${exponent}`);
+    if (round > low && round <= high) return round;
+  }
+  return high;
+}
+
+/** Proposes the ranges that hold dead letters, but lie beyond all recovered ones. */
+export function rangesBeyond(field: string, dead: readonly Fields[], recovered: readonly Fields[]): Where[] {
+  const usual = IDENTIFIER.test(field) ? [] : numbersIn(recovered, field);
+  if (usual.length === 0) return [];
+  const [least, greatest, numbers] = [leastOf(usual), greatestOf(usual), numbersIn(dead, field)];
+  const [above, below] = [numbers.filter((one) => one > greatest), numbers.filter((one) => one < least)];
+  const ranges: Where[] = [];
+  if (above.length >= MIN_GROUP)
+    ranges.push({ field, operator: '>=', value: String(roundestBetween(greatest, leastOf(above))) });
+  if (below.length >= MIN_GROUP)
+    ranges.push({ field, operator: '<', value: String(roundestBetween(greatestOf(below), least)) });
+  return ranges;
+}
+
+/** `possible` also counts the values that were too rare to propose, because any of them might have been frequent by chance. */
+export function conditionsOn(
+  field: string,
+  dead: readonly Weighted[],
+  recovered: readonly Fields[],
+): { proposed: Where[]; possible: number } {
+  const isFrequent = ({ letters }: Counted) => letters >= MIN_GROUP;
+  const whereOf = (counts: Counted[]) => counts.slice(0, PER_FIELD).map(({ where }) => where);
+  const on = (operator: Where['operator'], value: string | number): Where => ({
+    field,
+    operator,
+    value: String(value),
+  });
+  const textsOf = (value: FieldValue) => [textOfValue(value)];
+  const values = countBy(dead, { field, operator: '=' }, textsOf);
+  const frequent = values.filter(isFrequent);
+  const deadFields = dead.map(({ fields }) => fields);
+  const numbers = numbersIn(deadFields, field);
+  const greatest = greatestOf(numbers);
+  const usual = countBy(
+    recovered.map((fields) => ({ fields, weight: 1 })),
+    { field, operator: '!=' },
+    textsOf,
+  );
+  const proposed = [
+    ...whereOf(frequent),
+    on(':', 'missing'),
+    on(':', 'present'),
+    ...whereOf(countBy(dead, { field, operator: ':' }, testsOf).filter(isFrequent)),
+    ...(leastOf(numbers) < 0 ? [on('<', 0)] : []),
+    ...ROUND_BOUNDS.filter((bound) => bound <= greatest).map((bound) => on('>=', bound)),
+    ...rangesBeyond(field, deadFields, recovered),
+    ...whereOf(countBy(dead, { field, operator: '~' }, specialCharactersOf).filter(isFrequent)),
+    // If only a few values fail, a group for each says more than "all but one".
+    ...(usual.length === 1 && values.length > MIN_GROUP + 1 ? whereOf(usual) : []),
+  ];
+  return { proposed, possible: proposed.length + Math.max(0, frequent.length - PER_FIELD) };
+}

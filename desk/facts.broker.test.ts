@@ -1,0 +1,65 @@
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
+import { deadLettersOf, startConsumer } from '../index.ts';
+import { causeKey } from '../messages/cause.ts';
+import { eventually } from '../test/harness/eventually.ts';
+import { eachBroker } from '../test/harness/vhosts.ts';
+import { fill, systemFor } from '../plugins/queues/hazards.fixture.ts';
+
+const FACTS = `select title, error_message, error_stack, cause_key, not_retried, date_trunc('ms', died_at) as died_at from ingestion.messages order by title`;
+const STACK = 'java.lang.IllegalStateException\n\tat Billing.charge';
+
+for (const { title, broker } of eachBroker()) {
+  describe.skipIf(broker === undefined)(`${title}, the error of a letter's service`, () => {
+    /** The letters do not name their queue, so a redrive sends none of them. */
+    async function start() {
+      const system = await systemFor(broker, { kinds: [deadLettersOf('billing.dlq', { retries: { attempts: 2 } })] });
+      for (const [id, error] of Object.entries({ a: 'card declined', b: 'card declined', c: 'stock is empty' }))
+        await fill(system.channel, 'billing.dlq', [id], {
+          headers: { 'x-exception-message': error, 'x-exception-stacktrace': STACK },
+        });
+      await system.untilLetters('', [{ not_retried: 'given_up' }, {}, {}]);
+      const facts = async () => (await system.pool.query<object>(FACTS)).rows;
+      const countCauses = async () => ((await system.get('/v0/dead-letters/groups')).groups as unknown[]).length;
+      return { ...system, facts, countCauses, before: await facts() };
+    }
+
+    test('is all that makes its cause, also after a redrive that sends nothing', async () => {
+      const system = await start();
+      expect(await system.countCauses()).toBe(2);
+      await system.redrive('');
+      const refused = {
+        state: 'dead',
+        send: 'not_sent',
+        why: expect.stringContaining('do not name the queue') as string,
+      };
+      await system.untilLetters('', [refused, refused, refused]);
+      expect(await system.facts()).toEqual(system.before);
+    });
+
+    test('is restored in the letters of release 1.7.0', async () => {
+      const system = await start();
+      const { pool } = system;
+      await system.redrive('billing.dlq c');
+      await system.untilLetters('billing.dlq c', [{ send: 'not_sent' }]);
+      await system.consumer.stop();
+      const mix = (name: string, error: string, more = '') =>
+        pool.query(
+          `update ingestion.messages set error_message = $2, cause_key = $3, not_retried = null ${more} where title = $1`,
+          [`billing.dlq ${name}`, error, causeKey('attempts_exhausted', 'transient', error)],
+        );
+      await mix('a', 'card declined (not retried: its service has already given up)');
+      await mix('c', 'it was not sent back: no queue', ', error_stack = null, died_at = now()');
+      await pool.query(`
+        delete from ingestion.letter_sends;
+        update ingestion.acts set died_at = date_trunc('ms', died_at) + interval '0.501 ms';
+        update ingestion.acts set error_message = error_message || ' (not retried: its service has already given up)'`);
+
+      const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
+      onTestFinished(() => consumer.stop());
+      await eventually(async () => expect(await system.facts()).toEqual(system.before));
+      await system.untilLetters('billing.dlq c', [{ send: 'not_sent', why: 'no queue' }]);
+      expect(await system.countCauses()).toBe(2);
+    });
+  });
+}

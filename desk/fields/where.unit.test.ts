@@ -1,0 +1,116 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { parseJson } from '../../messages/json.ts';
+import { fieldsIn, MAX_VALUES } from './fields.ts';
+import { faultOfLink, linksOf } from './links.ts';
+import { type View, viewOf } from '../../messages/fields/view.ts';
+import { matcherOf, readWhere, writeWhere } from './where.ts';
+
+const viewWith = (json: string, more: Partial<View> = {}): View => ({
+  properties: { key: 'order.paid', priority: 3 },
+  headers: { tenant: 'acme', 'dc:title': 'a=b', note: 'pay [hidden]' },
+  body: { format: 'json', json: parseJson(`{"data":${json}}`) as { data: unknown }, bytes: 0 },
+  hide: ['card'],
+  envelope: {},
+  ...more,
+});
+const BODY = `{"price":2.50,"amount":"-7.10","id":9007199254740993,"at":"2026-01-31 12:00:00","paid":false,"coupon":null,"note":"",
+  "items":[{"sku":"a"},{"sku":"b"}],"tags":[],"a=b":1,"card":null}`;
+const matches = (condition: string, view = viewWith(BODY)) => {
+  const where = readWhere(condition);
+  const result = matcherOf([where])(fieldsIn(view));
+  expect(matcherOf([where])(fieldsIn(view, [where.field]))).toBe(result);
+  return result;
+};
+
+test.each([
+  ...['key=order.paid', 'key!=order', 'key~.pa', 'priority>=3', 'header.tenant=acme', 'header.dc:title=a=b'],
+  ...['header.other:missing', 'header.other!=x', 'body.price=2.5', 'body.price=2.500', 'body.price<3', 'body.amount<0'],
+  ...['body.amount:string', 'body.id=9007199254740993', 'body.id>9007199254740992', 'body.id:number'],
+  ...['body.at>=2026-01-31T13:00+01:00', 'body.at<2026-02-01', 'body.paid=false', 'body.coupon:null', 'body.note='],
+  ...[
+    'body.coupon:present',
+    'body.note:empty',
+    'body.items.sku=b',
+    'body.items:array',
+    'body.tags:empty',
+    'body.a\\=b=1',
+  ],
+])('%s holds', (condition) => expect(matches(condition)).toBe(true));
+
+test.each([
+  ...['key=order', 'key=ORDER.PAID', 'priority>3', 'header.other<1', 'header.tenant:missing', 'body.amount=-7.1'],
+  ...['body.id=9007199254740992', 'body.at>2026-01-31T12:00Z', 'body.paid<1', 'body.coupon:missing', 'body.note<1'],
+  ...['body.items.sku!=a', 'body.items:empty', 'body.price~2'],
+])('%s does not hold', (condition) => expect(matches(condition)).toBe(false));
+
+test.each(['body.card:null', 'body.card.number:missing', 'body.x.CARD!=1', 'header.note~pay', 'header.note!=x'])(
+  '%s is about a hidden field, so it has no answer',
+  (condition) => expect(matches(condition)).toBeUndefined(),
+);
+
+test('a body that is binary or has too many values lacks no field, and its headers still count', () => {
+  const binary = viewWith('0', { body: { format: 'binary', bytes: 1 } });
+  for (const view of [binary, viewWith(JSON.stringify(Array(MAX_VALUES).fill(1)))])
+    expect([matches('body.id:missing', view), matches('header.tenant=acme', view)]).toEqual([undefined, true]);
+});
+
+test.each(['body.currency=CHF', 'body.currency!=CHF', 'body.currency:missing', 'body.rate<1'])(
+  '%s has no answer for a body that we cannot parse',
+  (condition) => {
+    const text = '{"currency": "CHF", "rate": NaN}';
+    const ofWebhook = JSON.stringify({ received: { bytes: btoa(text), error: 'the payload is not JSON' } });
+    const ofJobs = [text, ofWebhook].map((stored) =>
+      viewOf(new Map(), { messageId: '', kind: '' }, Buffer.from(stored)),
+    );
+    for (const view of [viewWith('0', { body: { format: 'text', text, bytes: 0 } }), ...ofJobs])
+      expect([matches(condition, view), matches('body~NaN', view)]).toEqual([undefined, true]);
+  },
+);
+
+test.each([
+  ['currency', 'is incomplete'],
+  ['=CHF', 'is incomplete'],
+  ['body.a:gone', 'unknown test'],
+  ['body.a<ten', 'must compare with a number'],
+  ['body.a!=', 'lacks a value'],
+  ['body.a!==1', 'unknown operator'],
+])('%s is refused', (text, reason) => expect(() => readWhere(text)).toThrow(reason));
+
+test('a written condition reads the same, whatever its field and value', () => {
+  const text = fc.string({ minLength: 1, unit: fc.constantFrom(...'a.:=!<>~\\ \n\'"é'.split('')) });
+  fc.assert(
+    fc.property(text, fc.constantFrom('=', '~'), text, (field, operator, value) => {
+      expect(readWhere(writeWhere({ field, operator, value }))).toEqual({ field, operator, value });
+    }),
+  );
+});
+
+test('a link has encoded values, and is left out if one is missing or hidden', () => {
+  const view = viewWith('0', {
+    properties: { message_id: "a b&c='d'", correlation_id: '[hidden]' },
+    headers: { traceparent: `00-${'ab'.repeat(16)}-${'1'.repeat(16)}-01` },
+    envelope: { received: { properties: { messageId: "a b&c='d'", correlationId: 'ann' } } },
+  });
+  const templates = {
+    Logs: 'https://logs.example/?q={traceId}&m={messageId}&at={time}&json={"a":1}',
+    Hidden: 'https://logs.example/{correlationId}',
+    Up: 'https://logs.example/queues/{queue}/delete',
+  };
+  expect(linksOf(templates, view, { queue: '..', at: new Date(0) })).toEqual([
+    {
+      name: 'Logs',
+      url: `https://logs.example/?q=${'ab'.repeat(16)}&m=a%20b%26c%3D%27d%27&at=1970-01-01T00%3A00%3A00.000Z&json={"a":1}`,
+    },
+  ]);
+});
+
+test.each([
+  'javascript:alert(1)',
+  '//logs.example',
+  'https://{queue}.example/',
+  'https://a.example{queue}',
+  'http://a/{trace}',
+])('the link %s is refused', (template) =>
+  expect(faultOfLink(template)).toMatch(/must be an http|unknown placeholder/),
+);

@@ -1,0 +1,101 @@
+// A letter as its framework sees it. We store and give back a wrapper as we have read it, but show, identify and send the message inside.
+import type { Payload } from '../../messages/incoming.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
+import type { Metadata } from '../../messages/received.ts';
+import { decodeTable, joinTable, wireNameOf, wireNumberOf } from '../../rabbitmq/field-tables.ts';
+import { joinProperties, type SplitProperties, splitProperties } from '../../rabbitmq/raw-properties.ts';
+import { decodeDelivery } from '../../rabbitmq/foreign/decode.ts';
+import { plainHeaders } from '../../rabbitmq/foreign/headers.ts';
+import { firstAnswer, FRAMEWORKS } from './all.ts';
+import type { FailedMessage, Unwrapped } from './framework.ts';
+import { parsed } from './values.ts';
+import type { KeptLetter } from '../letter.ts';
+
+/** The properties of a message have to fit into one frame. */
+const MAX_PROPERTY_BYTES = 128 * 1024;
+
+/** The broker's record of earlier deaths would look like the reason why the wrapper is here. */
+const OF_EARLIER_DEATHS = /^x-(death$|first-death-|last-death-)/;
+
+const NUMBER_TYPES: Partial<Record<string, string>> = { deliveryMode: 'B', priority: 'B', timestamp: 'T' };
+
+function plainMessageOf(metadata: Metadata, body: Buffer, known?: { data: unknown }): FailedMessage {
+  const { queue = '', exchange = '', routingKey = '', headers = {}, properties = {} } = metadata;
+  let json = known;
+  return {
+    ...{ queue, exchange, routingKey, headers, properties, body },
+    get data() {
+      return (json ??= { data: parsed(body) }).data;
+    },
+  };
+}
+
+const isSet = ([, value]: [string, unknown]): boolean => value !== undefined && value !== null;
+
+/** Throws if a value does not fit into AMQP. */
+function wirePropertiesOf({ properties, headers }: Unwrapped): SplitProperties {
+  const given = Object.entries(properties).filter(isSet);
+  const encoded = given.map(([name, value]): [string, Buffer] => {
+    const type = NUMBER_TYPES[name];
+    const bytes = type
+      ? wireNumberOf(type, JSON.stringify(value))?.subarray(1)
+      : typeof value === 'string' && Buffer.from(value);
+    if (!bytes) throw new TypeError(`the property ${name} has the wrong type`);
+    return [name, bytes];
+  });
+  const split: SplitProperties = {
+    ...Object.fromEntries(encoded),
+    headers: headers.flatMap(([name, value]) => (OF_EARLIER_DEATHS.test(name) ? [] : [[wireNameOf(name), value]])),
+  };
+  if (joinProperties(split).length > MAX_PROPERTY_BYTES) throw new RangeError('the properties are too large');
+  return split;
+}
+
+function opened(outer: FailedMessage, wrapper: NonNullable<FailedMessage['wrapper']>): FailedMessage {
+  const { headers = [] } = wirePropertiesOf(wrapper);
+  const { queue, exchange, routingKey } = outer;
+  const metadata = {
+    ...{ queue, exchange, routingKey },
+    headers: { ...plainHeaders(decodeTable(joinTable(headers).subarray(4))), ...outer.headers },
+    properties: Object.fromEntries(Object.entries(wrapper.properties).filter(isSet)),
+  };
+  return Object.assign(plainMessageOf(metadata, wrapper.body), { wrapper });
+}
+
+/** Opens the wrapper if the message has one. Pass `known` if the body is already parsed. Never throws. */
+export function messageOf(metadata: Metadata, body: Buffer, known?: { data: unknown }): FailedMessage {
+  const outer = plainMessageOf(metadata, body, known);
+  // If the broker has dead-lettered a wrapper, it belongs to a service that reads such wrappers.
+  if (Array.isArray(outer.headers['x-death'])) return outer;
+  const inner = firstAnswer(FRAMEWORKS, (framework) => {
+    const unwrapped = framework.unwrap?.(outer);
+    return unwrapped && opened(outer, { ...unwrapped, framework });
+  });
+  return inner ?? outer;
+}
+
+const messagesOfKept = new WeakMap<KeptLetter, FailedMessage>();
+
+export function messageOfKept(letter: KeptLetter): FailedMessage {
+  const diedIn = letter.death.queue ?? letter.death.inferredQueue;
+  const message =
+    messagesOfKept.get(letter) ?? Object.assign(messageOf(letter, Buffer.from(letter.bytes, 'base64')), { diedIn });
+  messagesOfKept.set(letter, message);
+  return message;
+}
+
+/** The properties of a letter's message, in wire format. An operator's edits are among the letter's own headers, so those win. */
+export function propertiesOfKept(letter: KeptLetter): SplitProperties {
+  const own = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
+  const { wrapper } = messageOfKept(letter);
+  if (!wrapper) return own;
+  const inner = wirePropertiesOf(wrapper);
+  return { ...inner, headers: [...new Map([...(inner.headers ?? []), ...(own.headers ?? [])])] };
+}
+
+/** The data that the desk shows and searches. A body that is not JSON has none, which is not an error. */
+export function payloadOf(message: FailedMessage, kind: AnyKind): Payload {
+  const { queue, exchange, routingKey, headers, properties, body } = message;
+  const { payload } = decodeDelivery(body, { queue, exchange, routingKey, headers, properties }, kind);
+  return 'error' in payload ? { data: undefined } : payload;
+}

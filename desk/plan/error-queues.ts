@@ -1,0 +1,34 @@
+// Recognizes the queues into which a program moves its failed messages, by the conventions of frameworks and the names that teams choose.
+import { isServed } from '../../rabbitmq/hazards/hazard.ts';
+import type { SurveyedQueue } from '../../rabbitmq/survey.ts';
+import { errorQueuePatternOf } from '../frameworks/all.ts';
+import { matchesPattern } from '../../rabbitmq/foreign/queue.ts';
+
+/** As in `orders_error`, `orders_skipped`, `error`, `billing.dlq`, `failed`, `default.XQ` and `EasyNetQ_Default_Error_Queue`. */
+const ENDING =
+  /(^| )(errors?|skipped|failed|failures?|dlq|dlx|xq|dead|dead ?letters?|poison|parked|parking ?lot)( messages| jobs)?( queue| q)?( v?\d+)?$/;
+/** As in `dlq.billing`. Words like `error` don't count here, because `error-reports` is usually a service's queue. */
+const BEGINNING = /^(dlq|dlx|dead ?letters?) /;
+
+function isNamedLikeErrorQueue(name: string): boolean {
+  const words = name
+    .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
+    .replaceAll(/[^\p{L}\p{N}]+/gu, ' ')
+    .trim()
+    .toLowerCase();
+  return ENDING.test(words) || BEGINNING.test(words);
+}
+
+/** A convention is only a hint. Polling does not count as a service here, because we poll an error queue ourselves once we have taken it. */
+export const isErrorQueue = (queue: SurveyedQueue): boolean =>
+  !isServed(queue) && (isNamedLikeErrorQueue(queue.name) || errorQueuePatternOf(queue) !== undefined);
+
+/**
+ * Whether a pattern answers that this queue holds failed messages, which `*` never does. For a framework's error queue, any narrower one is
+ * enough. Otherwise, it has to say so, as `*.failed` does, because `orders.*` also matches the queue of a service that handles failed orders.
+ */
+export function namesErrorQueue(pattern: string, queue: SurveyedQueue): boolean {
+  if (!matchesPattern(pattern, queue.name)) return false;
+  const isNarrow = /[\p{L}\p{N}]/u.test(pattern);
+  return isNamedLikeErrorQueue(pattern) || (isNarrow && errorQueuePatternOf(queue) !== undefined);
+}

@@ -1,0 +1,208 @@
+// Reads all dead-letter queues that match the patterns of a kind. One connection visits them in turn, so a queue costs neither a connection
+// nor a subscription, and a message that breaks the connection returns no other queue's messages.
+import type { PartContext } from '../../consumer/plugin.ts';
+import { claimsIn } from '../../rabbitmq/claims.ts';
+import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
+import { describeHazard } from '../../rabbitmq/hazards/hazard.ts';
+import type { Survey } from '../../rabbitmq/survey.ts';
+import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
+import { keepRunning } from '../../runtime/keep-running.ts';
+import { rememberingAll } from '../../runtime/remembering.ts';
+import { createCustody } from './ownership.ts';
+import type { Books } from './bookkeeping.ts';
+import { createFloodLimit } from './flood.ts';
+import { slowdownFor, surveyorOf } from '../../rabbitmq/foreign/inspect.ts';
+import type { LaneAccess } from '../../plugins/queues/lane-access.ts';
+import { createLookout } from '../../rabbitmq/foreign/hazard-monitor.ts';
+import { createPass } from '../../plugins/queues/batch.ts';
+import { candidatesIn, unmatchedIn } from '../plan/candidates.ts';
+import { matchesNothing, needsManagement } from '../plan/matches.ts';
+import { createPlanner } from '../plan/planner.ts';
+import { type ReadQueue, sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
+import { connectTo, queueInlet } from '../../rabbitmq/foreign/reader.ts';
+import { createRota } from './round-robin.ts';
+import { createStallMonitor } from '../../rabbitmq/foreign/stalls.ts';
+import { createSteps } from '../../rabbitmq/foreign/steps.ts';
+import type { Tallies } from '../../rabbitmq/foreign/tally.ts';
+
+/** The pause between two rounds if no queue had letters, and the longest visit. In milliseconds. */
+const REST = 250;
+const LONGEST_VISIT = 500;
+
+/** A virtual host that has had letters within this many milliseconds is not slowed down. */
+const LATELY = 60_000;
+
+interface Surroundings {
+  lane: LaneAccess;
+  /** Returns how many virtual hosts the kind reads. */
+  neighbors: () => number;
+}
+
+export async function consumeMatches(
+  read: ReadQueue & { tallies: Tallies },
+  context: PartContext,
+  { lane, neighbors }: Surroundings,
+  onProblem: (problem: string | undefined) => void,
+): Promise<void> {
+  const { kind, queue: many } = read;
+  const { configuration, pool, stop } = context;
+  const { rabbitmq, batchSize, batchWait } = configuration;
+  const logger = context.logger.child({ kind: kind.name });
+  const surveyor = surveyorOf(rabbitmq, many, rabbitmq);
+  const sourceOf = (name: string) => sourceOfQueue(name, many);
+  const steps = createSteps(`the queues of ${kind.name}`, { ...context, logger }, onProblem);
+  const isFailing = () => steps.problems.has('storing') || steps.problems.has('publishing tickets');
+  const stalls = createStallMonitor({ ...context, logger }, { isFailing, isPattern: true });
+  const pass = stalls.watchStoring(await createPass(read, context, { steps, lane, logger }));
+  const withFloodLimit = createFloodLimit(kind, context);
+  const lookoutOf = rememberingAll((name: string) =>
+    stalls.watch(
+      name,
+      withFloodLimit(
+        sourceOf(name),
+        createLookout(
+          { ...read, queue: { source: sourceOf(name), name, url: many.url, virtualHost: many.virtualHost } },
+          surveyor,
+          logger,
+        ),
+      ),
+    ),
+  );
+  const rota = createRota(stalls);
+  const said = new Map<string, Set<string>>();
+  const planner = createPlanner(read, rabbitmq, pool);
+  const custody = createCustody(read, { ...context, logger }, steps);
+  let books: Books | undefined;
+  let planned: Survey | undefined;
+  let storedAt = -Infinity;
+  /** From then on, the plan needs a new survey. This is a value of `performance.now()`. */
+  let surveyAt = Infinity;
+
+  /** A queue's obstacle does not make the consumer unready, because the other queues are being read. */
+  function sayOnce(subject: string, text: string | undefined): void {
+    if (text === undefined) return void said.delete(subject);
+    const texts = said.get(subject) ?? new Set();
+    if (!texts.has(text)) logger.warn(text);
+    said.set(subject, texts.add(text));
+  }
+
+  /** Without a current survey, we keep the queues that we have. */
+  async function replan(connection: BrokerConnection): Promise<void> {
+    const since = performance.now() >= surveyAt ? surveyAt : undefined;
+    const { survey, error } = await surveyor.read(since);
+    if (since !== undefined) surveyAt = Infinity;
+    if (error === undefined) steps.succeeds('checking it');
+    else steps.fails('checking it', new Error(needsManagement(error)));
+    if (!survey || survey === planned) return;
+    if (!(await custody.isAlone(survey))) {
+      rota.set([]);
+      planned = survey;
+      return;
+    }
+    const count = async (names: readonly string[]) => (await stalls.count(connection, names)).counts;
+    const { matches, free, nextAt } = await planner.plan(survey, count);
+    const { patterns = [] } = many;
+    const unmatched = unmatchedIn(candidatesIn(survey, patterns), patterns);
+    // A pattern need not match in each of several virtual hosts.
+    for (const pattern of many.virtualHosts ? [] : patterns)
+      sayOnce(`pattern ${pattern}`, unmatched.includes(pattern) ? matchesNothing(pattern) : undefined);
+    for (const { queue, obstacle } of matches)
+      sayOnce(`plan ${queue.name}`, obstacle && `leaving queue ${queue.name} alone: ${describeHazard(obstacle)}`);
+    // Only the next survey shows whether our new claims came first.
+    const hasClaimed = await custody.claim(connection, survey, free);
+    const owned = hasClaimed ? free.filter((name) => claimsIn(survey).has(name)) : free;
+    surveyAt = hasClaimed ? performance.now() : nextAt;
+    if (rota.set(owned)) logger.info({ queues: owned.length }, 'reading dead-letter queues');
+    planned = survey;
+  }
+
+  /** AMQP shows a new consumer seconds before the survey does, and also if the survey never will. */
+  async function leaveToConsumer(name: string): Promise<void> {
+    if (await planner.isOfAnotherProgram(name)) rota.remove(name);
+    else rota.rest(name);
+  }
+
+  /** Resolves with true if it has stored letters. */
+  async function visit(connection: BrokerConnection, name: string): Promise<boolean> {
+    const lookout = lookoutOf(name);
+    const outlook = await unlessAborted(lookout.look(connection), stop);
+    const { obstacle } = outlook;
+    sayOnce(`visit ${name}`, obstacle && `leaving queue ${name} alone: ${describeHazard(obstacle)}`);
+    const hasConsumer = Boolean(outlook.counts?.consumers);
+    if (hasConsumer) await leaveToConsumer(name);
+    if (obstacle || hasConsumer || outlook.counts?.ready === 0) return false;
+    // Polling leaves no message in transit at the end of a visit, but quorum queues with a single active consumer refuse it.
+    const polls = outlook.polls || !planned?.queues.get(name)?.hasSingleActiveConsumer;
+    // A quorum queue counts each polled message as a consumer, until it has processed the acknowledgment.
+    if (!polls || outlook.type === 'quorum') await custody.announce(name);
+    const enough = new AbortController();
+    const timer = setTimeout(() => enough.abort(), LONGEST_VISIT);
+    const { signal, release } = follow(stop, enough.signal);
+    let hasStored = false;
+    let emptyPolls = 0;
+    // Polls that find the queue empty are how we recognize another program's poller, so we avoid them.
+    const onEmpty = (wasInVain: boolean) => {
+      emptyPolls += Number(wasInVain);
+      enough.abort();
+    };
+    try {
+      const way = { ...outlook, polls, batchSize, batchWait, onEmpty, tally: read.tallies.of(name) };
+      await lookout.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
+        await pass(batch, { source: sourceOf(name), queueName: name, virtualHost: custody.virtualHost(), books });
+        hasStored = true;
+        if (batch.size >= (outlook.counts?.ready ?? 0)) enough.abort();
+      });
+    } finally {
+      clearTimeout(timer);
+      release();
+    }
+    sayOnce(`refusal ${name}`, undefined);
+    if (emptyPolls > 0) await custody.announce(name);
+    return hasStored;
+  }
+
+  const isOpen = async () => !stop.aborted && (await steps.tryOnce('checking the lane', lane.room())) === 'open';
+
+  async function session(works: () => void): Promise<void> {
+    const connection = await connectTo(many, rabbitmq, `consumer: ${kind.name}`);
+    books = custody.openBooks(connection);
+    try {
+      steps.report();
+      while (!stop.aborted) {
+        let hasStored = false;
+        // This goes on while the lane is paused, so that we miss no reader that comes and goes meanwhile.
+        const isPlanned = context.isConsuming() && (await custody.settle(connection));
+        if (isPlanned) await unlessAborted(replan(connection), stop);
+        if (isPlanned && (await isOpen())) {
+          const { filled, consumed } = await rota.ask(connection, planned);
+          for (const name of consumed) await leaveToConsumer(name);
+          for (const name of filled) {
+            if (!(await isOpen())) break;
+            const visiting = visit(connection, name).catch((error: unknown) => {
+              const code = replyCodeOf(error) ?? 0;
+              // The queue has been deleted, or we may not read it.
+              if (![403, 404, 405].includes(code)) throw error;
+              if (code !== 404) sayOnce(`refusal ${name}`, `leaving queue ${name} alone: ${String(error)}`);
+              return false;
+            });
+            if (await visiting) hasStored = true;
+            else rota.rest(name);
+          }
+          steps.succeeds('reading');
+          works();
+        }
+        if (hasStored) storedAt = performance.now();
+        else await pause(REST * (performance.now() - storedAt < LATELY ? 1 : slowdownFor(neighbors())), stop);
+      }
+    } finally {
+      await books.close();
+      await connection.close();
+    }
+  }
+
+  try {
+    await keepRunning(session, { stop, onFailure: (error) => steps.fails('reading', error) });
+  } finally {
+    await custody.leave();
+  }
+}

@@ -1,0 +1,29 @@
+// A canary is only worth something if we would recognize the letter when it fails again. The hazards cover where the broker would send it.
+import { type Hazard, hazard } from '../../rabbitmq/hazards/hazard.ts';
+import type { FailedMessage } from '../frameworks/framework.ts';
+import { hasFailureInBody } from '../frameworks/handmade.ts';
+import { identityOf, readMark } from '../read/identity.ts';
+import { type DeathOptions, deathOf, frameworkReportOf } from '../read/death.ts';
+
+const refuse = (why: string, remedy: string): Hazard =>
+  hazard('refuse', `${why}, so a canary could not fail`, `${remedy}, or redrive without a canary`);
+
+/** `queue` is where the message would go. */
+export function whyNoCanary(message: FailedMessage, queue: string, options: DeathOptions): Hazard | undefined {
+  const death = deathOf(message, options);
+  if (death.last === 'copied')
+    return refuse('its framework rejects each attempt, whether or not it is the last', 'Follow the advice of the plan');
+  if (!death.isParked) return undefined;
+
+  const hasOwnErrorQueue = death.queue !== undefined && /^[._-][a-z]+$/i.test(message.queue.replace(death.queue, ''));
+  if (hasOwnErrorQueue && queue !== death.queue && frameworkReportOf(message))
+    return refuse(`queue ${queue} would not park it in ${message.queue}`, 'Redrive one letter and check the service');
+
+  if (message.wrapper || identityOf(message).id !== undefined || !hasFailureInBody(message)) return undefined;
+  const keepsName = Boolean(message.properties.messageId) || readMark(message.headers) !== undefined;
+  if (keepsName && (death.queue ?? death.inferredQueue) === queue) return undefined;
+  return refuse(
+    'its service seems to change the body when it fails, and we might not recognize it',
+    'Have the service keep a message ID, and name its queue in the header x-original-queue',
+  );
+}

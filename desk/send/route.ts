@@ -1,0 +1,276 @@
+// Plans a dead letter's way back to its queue, or explains why there is none. Redrives, dry runs and the desk all use it.
+import type { Route } from '../store/sent-back.ts';
+import type { SendingBack } from '../../messages/from.ts';
+import { type Outage, outageOf, waitForDeadLetterQueue } from '../../rabbitmq/hazards/failures.ts';
+import { describeHazard, type Hazard, hazard, obstacleIn } from '../../rabbitmq/hazards/hazard.ts';
+import type { RetriesOf } from '../../rabbitmq/hazards/retries.ts';
+import { queueDown, type Sending, type SendingHazard, sendingHazards } from '../../rabbitmq/hazards/sending.ts';
+import { deadLetterRouteOf, matchesTopic, routeOf } from '../../rabbitmq/routing.ts';
+import type { Survey, View } from '../../rabbitmq/survey.ts';
+import { rememberingAll } from '../../runtime/remembering.ts';
+import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
+import { messageOfKept } from '../frameworks/message.ts';
+import { deadLetteringOf, frameworkReportOf } from '../read/death.ts';
+import { whyNoCanary } from './canary.ts';
+import type { KeptLetter } from '../letter.ts';
+import { ADDED_BYTES, headersAfterRedrive } from './properties.ts';
+import {
+  isDerivedFrom,
+  isRedriveExchange,
+  originalExchangeOf,
+  type RedriveExchange,
+  redriveExchangeOf,
+  siblingsOf,
+  stemOf,
+} from '../../rabbitmq/redrive-exchange.ts';
+import { isShortText, keysOf, missingQueue, type Refused, type Surroundings, targetOf } from './target.ts';
+
+/** One of the other program's exchanges, which may be the default exchange, or one that we declare. */
+export type Through = string | RedriveExchange;
+
+export const nameOf = (through: Through): string => (typeof through === 'string' ? through : through.name);
+
+export interface Plan {
+  route: Route;
+  through: Through;
+  /** None of them refuses the letter. */
+  hazards: SendingHazard[];
+  /** The queue in which we would see the letter die again. Undefined if that does not exist, and need not. */
+  deadLetterQueue: string | undefined;
+}
+
+export interface Lookups extends Pick<Surroundings, 'depthOf'> {
+  view: View;
+  /** Lists the permissions that we lack to send through an exchange. */
+  missingPermissions: (through: Through) => Promise<string[]>;
+}
+
+export interface PlanOptions extends SendingBack {
+  deadLetterQueue: string;
+  isCanary: boolean;
+  /** Only set for an automatic retry. */
+  retriesOf?: RetriesOf | undefined;
+}
+
+/** Everything about a letter on which the way to its queue depends. */
+interface Needs extends Omit<Sending, 'name' | 'keys' | 'retriesOf'> {
+  route: Route;
+  isRetry: boolean;
+  /** See `parkedThrough`. */
+  parked: string;
+  mayBeConverted: boolean;
+}
+
+/**
+ * Returns a function that plans a letter's way. Letters with the same needs get the same plan, so use it for one batch only. It runs at
+ * redrive time, so corrected options also apply to dead letters stored earlier. It throws what a function in `returnTo` throws.
+ */
+export function createPlanner(lookups: Lookups) {
+  const broker = { ...lookups, depthOf: rememberingAll((queue: string) => lookups.depthOf(queue)) };
+  const { survey } = broker.view;
+  const routesByHeaders = [...(survey?.exchanges.values() ?? [])].some(({ type }) => !BY_KEYS.includes(type));
+  const plans = new Map<string, Promise<Plan | Refused>>();
+
+  function needsOf(letter: KeptLetter, target: Route, options: PlanOptions): Needs {
+    const { headers = {} } = letter;
+    const { queue } = target;
+    const known = isShortText(target.routingKey) ? target : routeByConvention(letter, queue, survey);
+    const expiration = Number(letter.death.expiration ?? letter.properties?.expiration);
+    const limitsBytes = survey?.queues.get(queue)?.maxBytes !== undefined;
+    return {
+      route: { ...target, ...(known ?? inferKey(letter, queue, survey)) },
+      headers: routesByHeaders ? headersAfterRedrive(messageOfKept(letter), options.errorHeader) : {},
+      bytes: limitsBytes ? Buffer.byteLength(letter.bytes, 'base64') : 0,
+      propertyBytes: limitsBytes ? Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES : 0,
+      expiration: Number.isNaN(expiration) ? undefined : expiration,
+      death: deadLetteringOf(headers, queue),
+      isRedirected: letter.sendTo !== undefined && deadLetteringOf(headers, letter.death.queue ?? '') !== undefined,
+      isGuess: known === undefined,
+      deadLetterQueue: options.deadLetterQueue,
+      isImported: letter.queue !== options.deadLetterQueue,
+      isCanary: options.isCanary,
+      isRetry: options.retriesOf !== undefined,
+      parked: parkedThrough(letter, queue),
+      mayBeConverted:
+        survey?.queues.get(queue)?.usesOtherProtocol ??
+        Object.keys(headers).some((name) => OF_OTHER_PROTOCOLS.test(name)),
+    };
+  }
+
+  return async (letter: KeptLetter, options: PlanOptions): Promise<Plan | Refused> => {
+    const message = messageOfKept(letter);
+    const refusal =
+      message.wrapper?.doubt ?? firstAnswer(frameworksOf(message), ({ whyUseless }) => whyUseless?.(message));
+    if (refusal !== undefined) return { refusal };
+    const { deadLetterQueue } = options;
+    const depth = await broker.depthOf(deadLetterQueue);
+    // A quorum queue without a leader answers, but its counts are not real.
+    const isSilent = typeof depth === 'object' && depth.ready === Infinity;
+    const outage = isSilent ? 'silent' : outageOf(survey?.queues.get(deadLetterQueue), depth);
+    // The bindings of a queue can vanish while its node is down, so the survey would refuse the letter for no lasting reason.
+    const surroundings = { survey: isUnavailable(outage) ? undefined : survey, depthOf: broker.depthOf };
+    const target = await targetOf(letter, options, surroundings);
+    if ('refusal' in target) return target;
+    const blindness = options.isCanary ? whyNoCanary(message, target.queue, { ...options, survey }) : undefined;
+    if (blindness) return { refusal: describeHazard(blindness) };
+
+    const needs = needsOf(letter, target, options);
+    const key = JSON.stringify(needs);
+    const plan = plans.get(key) ?? planRoute(needs, outage, options.retriesOf, broker);
+    plans.set(key, plan);
+    return plan;
+  };
+}
+
+const isUnavailable = (outage: Outage | undefined) => outage === 'down' || outage === 'silent';
+
+/** The types of exchanges that ignore headers. */
+const BY_KEYS = ['direct', 'fanout', 'topic'];
+
+async function planRoute(
+  needs: Needs,
+  outage: Outage | undefined,
+  retriesOf: RetriesOf | undefined,
+  broker: Lookups,
+): Promise<Plan | Refused> {
+  const { route, deadLetterQueue, death, isImported } = needs;
+  const { queue } = route;
+  if (isUnavailable(outage))
+    return { route, through: '', deadLetterQueue, hazards: [waitForDeadLetterQueue(deadLetterQueue, outage)] };
+  const depth = await broker.depthOf(queue);
+  if (depth === 'missing') return missingQueue(queue);
+
+  // A service that parks its failures declares its error queue when it needs it, and an imported letter never came through ours.
+  const isWatched = outage !== 'missing' || (death !== undefined && !isImported);
+  const hazardsThrough = (exchange: string | undefined) => [
+    ...(outage && isWatched ? [waitForDeadLetterQueue(deadLetterQueue, outage)] : []),
+    ...sendingHazards(broker.view, { ...needs, name: queue, keys: keysOf(route), exchange, retriesOf }),
+    ...(depth === 'down' ? [queueDown(queue)] : []),
+  ];
+  const refusalIn = (hazards: readonly Hazard[]) => {
+    const obstacle = obstacleIn(hazards);
+    return obstacle?.verdict === 'refuse' ? { refusal: describeHazard(obstacle) } : undefined;
+  };
+  const refused = refusalIn(hazardsThrough(undefined));
+  if (refused) return refused;
+
+  let missing: string[] = [];
+  for (const through of waysOf(needs, broker.view.survey)) {
+    missing = await broker.missingPermissions(through);
+    if (missing.length > 0) continue;
+    if (outage === 'missing' && isWatched)
+      return { route, through, deadLetterQueue, hazards: [waitForDeadLetterQueue(deadLetterQueue, outage)] };
+    // A dead-letter exchange can route by the exchange through which the letter has come.
+    const hazards = [...hazardsThrough(nameOf(through)), ...changesOf(needs, through)];
+    return refusalIn(hazards) ?? { route, through, hazards, deadLetterQueue: isWatched ? deadLetterQueue : undefined };
+  }
+  return { refusal: `our RabbitMQ user lacks permissions (${missing.join(', ')}). Add them, and redrive it again` };
+}
+
+const exchangeOf = ({ exchange }: Route): string => originalExchangeOf(isShortText(exchange) ? exchange : '');
+
+/** The exchange to which the letter's service has published it, unless that was the broker or a framework, which derive no names. */
+function parkedThrough(letter: KeptLetter, queue: string): string {
+  const message = messageOfKept(letter);
+  return deadLetteringOf(message.headers, queue) || frameworkReportOf(message)
+    ? ''
+    : originalExchangeOf(message.exchange);
+}
+
+/** Lists the exchanges that bring the letter to its queue and to no other, best first. */
+function waysOf({ route, headers = {}, parked }: Needs, survey: Survey | undefined): Through[] {
+  const { queue } = route;
+  const exchange = exchangeOf(route);
+  const keys = keysOf(route);
+  const isAddressedByName = keys.length === 1 && keys[0] === queue;
+  // A service that has parked the letter in `events.dlx` may build that name from the exchange of the delivery. Without a survey, only that
+  // name hints at an exchange that the letter does not record.
+  const stem = survey || route.exchange !== undefined || isAddressedByName ? undefined : stemOf(parked);
+  if (stem) return [redriveExchangeOf(queue, stem, [parked]), redriveExchangeOf(queue, '')];
+  if (exchange === '') return [isAddressedByName ? '' : redriveExchangeOf(queue, '')];
+
+  const reached = survey?.exchanges.get(exchange)?.isInternal === false && routeOf(survey, exchange, { keys, headers });
+  const isOriginal = Array.isArray(reached) && reached.length === 1 && reached[0] === queue;
+  const needed = isDerivedFrom(parked, exchange) ? [parked] : [];
+  const likely = survey ? siblingsOf(survey, exchange, queue) : [];
+  return [
+    ...(isOriginal ? [exchange] : []),
+    redriveExchangeOf(queue, exchange, [...needed, ...likely]),
+    redriveExchangeOf(queue, exchange, needed),
+    ...(isAddressedByName && needed.length === 0 ? [''] : []),
+  ];
+}
+
+/** Asks the letter's framework for a route that its headers do not record. */
+function routeByConvention(letter: KeptLetter, name: string, survey: Survey | undefined) {
+  const message = messageOfKept(letter);
+  const found = survey?.queues.get(name);
+  const queue = found && { ...found, bindings: found.bindings.filter(({ source }) => !isRedriveExchange(source)) };
+  return firstAnswer(frameworksOf(message), (framework) => framework.routeOf?.(message, queue));
+}
+
+const IGNORE_KEYS = ['fanout', 'headers'];
+
+/** Infers a dead letter's routing key when it is missing from the headers. */
+function inferKey(
+  letter: KeptLetter,
+  name: string,
+  survey: Survey | undefined,
+): Pick<Route, 'exchange' | 'routingKey'> {
+  const { exchange, routingKey = '', queue: deadLetterQueue } = letter;
+  const queue = survey?.queues.get(name);
+  const bindings = queue?.bindings.filter(({ source }) => !isRedriveExchange(source)) ?? [];
+  const parked = parkedThrough(letter, name);
+  const ofParking = bindings.filter(({ source }) => isDerivedFrom(parked, source));
+  // Applications often dead-letter a message by republishing it with its original routing key. If this looks like such a case, send it back
+  // with that key, so that it is routed correctly if it fails again.
+  if (exchange !== '' && routingKey !== '' && routingKey !== deadLetterQueue) {
+    const binding = [...ofParking, ...bindings].find((one) => matchesTopic(one, routingKey));
+    if (binding || !queue) return { exchange: binding?.source, routingKey };
+  }
+  const [only, other] = ofParking.length > 0 ? ofParking : bindings;
+  const isLiteral = only !== undefined && !other && !/[*#]/.test(only.key);
+  if (only && ofParking.length > 0) return { exchange: only.source, routingKey: isLiteral ? only.key : name };
+  const dropsWith = (key: string) =>
+    survey && queue?.deadLettering && deadLetterRouteOf(survey, queue, { keys: [key] }).length === 0;
+  // An exchange that ignores keys cannot confirm the letter's, so any key counts that does not just address the dead-letter queue.
+  const ignoring = bindings.find(({ source }) => IGNORE_KEYS.includes(survey?.exchanges.get(source)?.type ?? ''));
+  const addresses = survey?.queues.get(deadLetterQueue ?? '')?.bindings.flatMap(({ key }) => key || []) ?? [];
+  const isOwnKey = exchange !== '' && ![name, deadLetterQueue, ...addresses].includes(routingKey);
+  if (ignoring && isOwnKey && !dropsWith(routingKey)) return { exchange: ignoring.source, routingKey };
+  return isLiteral && dropsWith(name)
+    ? { exchange: only.source, routingKey: only.key }
+    : { exchange: undefined, routingKey: undefined };
+}
+
+/** Headers that RabbitMQ adds when it converts a message from another protocol. They only decide if we cannot see the service's consumers. */
+const OF_OTHER_PROTOCOLS = /^x-(opt-|mqtt-|amqp-1\.0-|reply-to-topic$)/;
+
+/** Says how the message that the service receives differs from the one that it received the first time. */
+function changesOf({ route, mayBeConverted }: Needs, through: Through): Hazard[] {
+  const [original, used] = [exchangeOf(route), nameOf(through)];
+  const arrives = (how: string, remedy: string) => [hazard('go on', `it arrives in ${route.queue} ${how}`, remedy)];
+  return [
+    ...(route.routingKey === undefined
+      ? arrives(
+          'with that name as its routing key, because its own is not recorded',
+          'Have the service add the headers x-original-exchange and x-original-routing-key',
+        )
+      : []),
+    ...(original !== '' && used !== original
+      ? arrives(
+          `through ${used || 'the default exchange'} instead of ${original}`,
+          'If the service publishes to the exchange of a delivery, it needs permission to write to ours',
+        )
+      : []),
+    ...(mayBeConverted
+      ? [
+          hazard(
+            'go on',
+            'if it was published over AMQP 1.0 or MQTT, it loses what AMQP 0-9-1 lacks, such as subject and group_sequence, and its IDs become strings',
+            'Check that the service does not need them',
+          ),
+        ]
+      : []),
+  ];
+}

@@ -1,0 +1,231 @@
+// Ends the sends of a kind on evidence: their queue has delivered them, the `watch` time has passed, and we have read their dead-letter
+// queue up to then. Each consumer of the kind runs this task. They need no lock, because each statement only acts on what its caller has seen.
+import { randomUUID } from 'node:crypto';
+import type { PartContext } from '../../consumer/plugin.ts';
+import { noteWaitForQueue } from '../store/sends.ts';
+import { AT_ONCE, endWatches, markDelivered, markFinished, type OpenWatch, readOpenWatches } from '../store/watches.ts';
+import { NO_WATERMARK, READER_TIMEOUT, readWatermarks, removeReader, reportReader } from '../store/watermarks.ts';
+import { queryOf } from '../../db/pool.ts';
+import { namesOf } from '../../messages/message-kind.ts';
+import { type Attempt, newMessage } from '../../messages/message.ts';
+import { shownName } from '../../messages/virtual-hosts.ts';
+import { readUptimes } from '../../rabbitmq/uptimes.ts';
+import { inTime, unlessAborted } from '../../runtime/abort.ts';
+import type { Task } from '../../runtime/tasks.ts';
+import { managementOfQueue, surveyorOf } from '../../rabbitmq/foreign/inspect.ts';
+import type { ReadQueue } from '../../rabbitmq/foreign/queue.ts';
+import type { Tallies } from '../../rabbitmq/foreign/tally.ts';
+import { mayHaveExpired } from '../send/timing.ts';
+import { createCounting } from './counting.ts';
+import { followDeadLetterQueue, type Round } from './dead-letter-queue.ts';
+import { deliveredUntil, finishedUntil, observe, type ServiceProgress, UNOBSERVED } from './service.ts';
+import { createGiveUp } from './unknown.ts';
+import { waitsOf } from './waits.ts';
+import { advance, NO_PROGRESS } from './watermark.ts';
+
+/** The pauses between two rounds with and without open sends, and how long a shutdown waits for the database. In milliseconds. */
+const INTERVAL = 400;
+const IDLE_INTERVAL = 1_000;
+const LEAVE_TIMEOUT = 1_000;
+/** How long a survey is reused while a send is about to change its state, and how long a round waits for its first survey. */
+const BUSY_SURVEY = 2_000;
+const FIRST_SURVEY = 10_000;
+/** A watch is about to end if it has fewer than this many milliseconds left. */
+const SOON = 10_000;
+
+export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContext): Task {
+  const { kind, queue: own } = read;
+  const { pool } = context;
+  const { rabbitmq } = context.configuration;
+  const duration = kind.sendsBack?.watch ?? 0;
+  const surveyor = surveyorOf(rabbitmq, own, rabbitmq);
+  const management = managementOfQueue(own, rabbitmq);
+  const counting = createCounting(read, rabbitmq, pool);
+  const giveUp = createGiveUp(kind, context);
+  const reader = { id: randomUUID(), progress: NO_PROGRESS, reportedAt: -Infinity };
+  let deadLetterQueues = new Map<string, ReturnType<typeof followDeadLetterQueue>>();
+  let services = new Map<string, ServiceProgress>();
+  /** The operations for which this process has noted a wait, each with its queue. */
+  let noted = new Map<string, string>();
+
+  /** Resolves with the time up to which the other consumers have stored their deliveries. */
+  async function report(now: number): Promise<number> {
+    const { held, stored } = tallies.total();
+    reader.progress = advance(reader.progress, { at: now, waiting: held, gone: stored });
+    reader.reportedAt = performance.now();
+    return reportReader(pool, kind.name, reader.id, reader.progress.watermark);
+  }
+
+  /** A slow management API must not interrupt the counts, so only the first round waits for it. */
+  async function currentSurvey(watches: readonly OpenWatch[], now: number) {
+    const isBusy = watches.some(
+      ({ queued, delivered, watching }) => queued ?? delivered ?? Number(watching?.time) < now + SOON,
+    );
+    const reading = surveyor.read(undefined, isBusy ? BUSY_SURVEY : undefined);
+    const isFirst = services.size + deadLetterQueues.size === 0;
+    await inTime(reading, isFirst ? FIRST_SURVEY : 0);
+    const { survey, error } = surveyor.last();
+    return error === undefined ? survey : undefined;
+  }
+
+  async function surveySince(since: number) {
+    const view = await inTime(surveyor.read(since), FIRST_SURVEY);
+    return view?.error === undefined ? view?.survey : undefined;
+  }
+
+  function observeService(queue: string, { counts, survey, now, timeOf }: Round): ServiceProgress {
+    const before = services.get(queue) ?? UNOBSERVED;
+    const depth = counts.get(queue);
+    if (!counts.has(queue) || typeof depth === 'string' || depth?.ready === Infinity) return before;
+    const found = survey?.queues.get(queue)?.statistics;
+    const statistics = survey &&
+      found && {
+        at: timeOf(survey.takenAt),
+        isEmpty: found.ready + found.unacknowledged === 0,
+        totals: survey.seesPollers
+          ? { delivered: found.delivered + found.fetched - (found.redelivered ?? 0), finished: found.finished }
+          : undefined,
+      };
+    // If the broker refuses to count the queue, only the `watch` time can cover its backlog.
+    return observe(before, {
+      at: depth ? timeOf(depth.at) : now,
+      ready: depth?.ready ?? 0,
+      consumers: depth?.consumers ?? 1,
+      statistics,
+    });
+  }
+
+  /** Listeners and metrics get each letter as a success of the attempt that has sent it. Resolves with the number of letters. */
+  async function end(watch: OpenWatch, watermark: number): Promise<number> {
+    const stored = await endWatches(pool, watch, watermark);
+    const endedAt = new Date();
+    const outcome = { state: 'stored', kind, row: {} } as const;
+    const attempts = stored.map(({ cycle, attempt, ...letter }): Attempt => {
+      const arrived = { ...letter, kind: kind.name, traceparent: undefined, body: () => undefined };
+      return {
+        message: { ...newMessage(arrived), cycle, attempt: attempt - 1 },
+        outcome,
+        endedAt,
+        durationMs: undefined,
+      };
+    });
+    context.onSettled(attempts);
+    return stored.length;
+  }
+
+  /** Resolves with the largest number of sends that one statement has changed. */
+  async function advanceSends(watch: OpenWatch, watermark: number, { counts, now }: Round): Promise<number> {
+    const { queue, queued, delivered, watching } = watch;
+    const [service = UNOBSERVED, depth] = [services.get(queue), counts.get(queue)];
+    const changed = [0];
+    if (queued) {
+      if (queued.time < service.purgedAt)
+        await giveUp(
+          watch,
+          { sends: 'queued', startedBefore: service.purgedAt },
+          `queue ${queue} was emptied without a delivery`,
+        );
+      const until = deliveredUntil(service);
+      if (queued.time <= until) changed.push(await markDelivered(pool, watch, until, duration));
+      if (queued.mayExpire) await giveUp(watch, { sends: 'expired', startedBefore: now }, mayHaveExpired(queue));
+      if (depth === 'missing')
+        await giveUp(
+          watch,
+          { sends: 'queued', startedBefore: now },
+          `queue ${queue} was deleted, possibly with the letter`,
+        );
+    }
+    if (delivered) changed.push(await markFinished(pool, watch, finishedUntil(service, duration), duration));
+    if (watching && watching.time <= watermark) changed.push(await end(watch, watermark));
+    return Math.max(...changed);
+  }
+
+  async function noteWaits(watches: readonly OpenWatch[], round?: Round): Promise<void> {
+    const waiting = new Map<string, string>();
+    for (const watch of watches) {
+      const hasStatistics = round?.survey?.hasStatistics === true;
+      for (const [operation, reason] of waitsOf(watch, { now: round?.now ?? 0, duration, hasStatistics })) {
+        const queue = shownName(watch.queue, kind);
+        if (!waiting.has(operation)) await noteWaitForQueue(queryOf(pool), operation, queue, reason);
+        waiting.set(operation, waiting.get(operation) ?? queue);
+      }
+    }
+    for (const [operation, queue] of noted)
+      if (!waiting.has(operation)) await noteWaitForQueue(queryOf(pool), operation, queue, undefined);
+    noted = waiting;
+  }
+
+  /** Resolves with the watermark of each dead-letter queue. */
+  async function followDeadLetterQueues(names: readonly string[], watches: readonly OpenWatch[], round: Round) {
+    const stored = await readWatermarks(pool, kind.name, names);
+    const follow = (name: string) =>
+      deadLetterQueues.get(name) ?? followDeadLetterQueue(pool, read, name, tallies.of(name));
+    deadLetterQueues = new Map(names.map((name) => [name, follow(name)]));
+    const watermarks = new Map<string | undefined, number>([[undefined, round.now]]);
+    for (const [name, update] of deadLetterQueues) {
+      const dependent = watches.filter(({ deadLetterQueue }) => deadLetterQueue === name);
+      const queues = dependent.map(({ queue }) => queue);
+      const watermark = await update(
+        stored.get(name) ?? NO_WATERMARK,
+        queues,
+        round,
+        async ({ why, queue, ...exposure }) => {
+          for (const watch of dependent) if (watch.queue === (queue ?? watch.queue)) await giveUp(watch, exposure, why);
+        },
+      );
+      watermarks.set(name, watermark);
+    }
+    return watermarks;
+  }
+
+  async function rest(now: number): Promise<void> {
+    counting.rest();
+    deadLetterQueues.clear();
+    services.clear();
+    await noteWaits([]);
+    if (performance.now() - reader.reportedAt > READER_TIMEOUT / 3) await report(now);
+  }
+
+  async function runRound() {
+    const { now, watches } = await readOpenWatches(pool, namesOf(kind));
+    const offset = now - performance.now();
+    if (watches.length === 0) return rest(now).then(() => ({ nextIn: IDLE_INTERVAL }));
+
+    const othersStoredUntil = await report(now);
+    const survey = await currentSurvey(watches, now);
+    const names = [...new Set(watches.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []))];
+    const queues = [
+      ...new Set(watches.flatMap(({ queue, queued, delivered }) => ((queued ?? delivered) ? queue : []))),
+    ];
+    const counts = await counting.count([...new Set([...names, ...queues])], survey);
+    let uptimes: ReturnType<typeof readUptimes> | undefined;
+    const round: Round = {
+      ...{ now, survey, counts, othersStoredUntil },
+      timeOf: (at) => at + offset,
+      lastMissingAt: counting.lastMissingAt,
+      readUptimes: () => (uptimes ??= readUptimes(management)),
+      surveyAfter: (time) => surveySince(Math.min(time, now) - offset),
+    };
+
+    const watermarks = await followDeadLetterQueues(names, watches, round);
+    services = new Map(queues.map((queue) => [queue, observeService(queue, round)]));
+    let hasMore = false;
+    for (const watch of watches)
+      if ((await advanceSends(watch, watermarks.get(watch.deadLetterQueue) ?? -Infinity, round)) >= AT_ONCE)
+        hasMore = true;
+    await noteWaits(watches, round);
+    return hasMore ? { nextIn: 0 } : undefined;
+  }
+
+  return {
+    name: 'watching sent letters',
+    interval: INTERVAL,
+    restFactor: 1,
+    maxBackoff: 2 * IDLE_INTERVAL,
+    runOnce: (stop) => (context.isConsuming() ? unlessAborted(runRound(), stop) : undefined),
+    async close() {
+      await inTime(counting.close(), LEAVE_TIMEOUT);
+      if (reader.reportedAt > -Infinity) await inTime(removeReader(pool, kind.name, reader.id), LEAVE_TIMEOUT);
+    },
+  };
+}

@@ -1,0 +1,27 @@
+// Tells operators about the rejections that release 1.8.0 has discarded. Without a failure transport, some of them are the only trace of a final failure.
+import type { QueueNotice, WebPart } from '../../../apis/web/plugin.ts';
+import { countDiscardedCopies } from '../../../desk/store/counts-by-queue.ts';
+import type { Pool } from '../../../db/pool.ts';
+import { namesOfForeign } from '../../../messages/message-kind.ts';
+import { shareReading } from '../../../runtime/abort.ts';
+import { counted } from '../../../runtime/progress.ts';
+import { shellWord } from '../../../runtime/shell.ts';
+
+const counters = new WeakMap<Pool, () => ReturnType<typeof countDiscardedCopies>>();
+
+export const noticesOfCopies: NonNullable<WebPart['noticesOfQueues']> = async (kinds, _env, pool) => {
+  const count =
+    counters.get(pool) ??
+    shareReading(
+      () => countDiscardedCopies(pool, namesOfForeign(kinds)),
+      (took) => 200 * took,
+    );
+  counters.set(pool, count);
+  return (await count()).map(({ queue, letters }): QueueNotice => {
+    const text =
+      `An earlier release has discarded ${counted(letters, 'rejection')} of queue ${queue}, because Symfony Messenger also rejects what ` +
+      'it retries. Some may be final failures, so we keep them until you restore them, and then redrive or discard them. To see them, run: ' +
+      `order-ingestion dead-letters list --discarded --queue ${shellWord(queue)}`;
+    return { is: 'note', text };
+  });
+};

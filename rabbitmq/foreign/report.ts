@@ -1,0 +1,17 @@
+// Helpers for the reports that a web process makes about other programs' queues.
+import type { QueueReport } from '../../apis/web/plugin.ts';
+import { type Hazard, obstacleIn } from '../hazards/hazard.ts';
+import type { Surveyor, View } from '../survey.ts';
+import { inTime } from '../../runtime/abort.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
+
+/** If a survey takes longer than this many milliseconds, the previous one is used. */
+const SURVEY_TIMEOUT = 2_000;
+
+export const viewOf = async (surveyor: Surveyor): Promise<View> =>
+  (await inTime(surveyor.read(), responseTimeout(SURVEY_TIMEOUT))) ?? surveyor.last();
+
+export const reportOf = (backlog: number | undefined, hazards: Hazard[]): QueueReport =>
+  obstacleIn(hazards)?.verdict === 'refuse'
+    ? { state: 'unsupported', backlog: null, hazards }
+    : { state: backlog === undefined ? 'unreachable' : 'readable', backlog: backlog ?? null, hazards };
