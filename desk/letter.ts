@@ -4,7 +4,7 @@ import { fieldsOf } from '../messages/body.ts';
 import { type Metadata, receivedOf } from '../messages/received.ts';
 
 /** The envelope's `received` field. */
-export interface KeptLetter extends Metadata {
+export interface StoredLetter extends Metadata {
   /** `bytes` (the body) and `rawProperties` (the AMQP properties) hold the original wire bytes, Base64-encoded. */
   bytes: string;
   rawProperties: string;
@@ -24,9 +24,9 @@ export interface KeptLetter extends Metadata {
   };
 }
 
-export function keptLetterOf(body: unknown): KeptLetter | undefined {
+export function keptLetterOf(body: unknown): StoredLetter | undefined {
   const received = receivedOf(body);
   const { bytes, rawProperties, death } = fieldsOf(received);
   const isComplete = typeof bytes === 'string' && typeof rawProperties === 'string' && fieldsOf(death).hashes;
-  return isComplete ? (received as KeptLetter) : undefined;
+  return isComplete ? (received as StoredLetter) : undefined;
 }

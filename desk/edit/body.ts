@@ -12,8 +12,8 @@ import { decodeJson } from '../../messages/incoming.ts';
 import { withSpellings, writeJson } from '../../messages/json.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import { receivedOf } from '../../messages/received.ts';
-import type { KeptLetter } from '../letter.ts';
-import { messageOfKept } from '../frameworks/message.ts';
+import type { StoredLetter } from '../letter.ts';
+import { messageOfLetter } from '../frameworks/message.ts';
 
 const SIGNATURE = /signature|hmac|digest|checksum|^body-sign$|^content-md5$/i;
 const SIGNED_TOKEN = /^eyJ[\w-]+(\.[\w-]*){2,4}$/;
@@ -27,7 +27,7 @@ interface Editable {
 }
 
 /** Returns the reason if the body cannot be edited. */
-function editableOf(kind: AnyKind, letter: KeptLetter, envelope: unknown): Editable | string {
+function editableOf(kind: AnyKind, letter: StoredLetter, envelope: unknown): Editable | string {
   const { headers = {} } = letter;
   const bytes = Buffer.from(letter.bytes, 'base64');
   const declared: Editable['properties'] = letter.properties ?? {};
@@ -37,7 +37,7 @@ function editableOf(kind: AnyKind, letter: KeptLetter, envelope: unknown): Edita
     return `it is encoded as ${contentEncoding}`;
   if (bytes.length > MAX_BODY_BYTES) return `it has more than ${MAX_BODY_BYTES} bytes`;
   // A wrapper is UTF-8, and the properties describe the message inside it.
-  const properties = messageOfKept(letter).wrapper ? {} : declared;
+  const properties = messageOfLetter(letter).wrapper ? {} : declared;
   const charset = charsetOfBytes(bytes, properties);
   if (!encodingOf(bytes, charset)) return `its character set ${charset} is unknown`;
   const text = decodeText(bytes, charset);
@@ -54,7 +54,7 @@ function editableOf(kind: AnyKind, letter: KeptLetter, envelope: unknown): Edita
 
 export function draftOfBody(
   kind: AnyKind,
-  letter: KeptLetter,
+  letter: StoredLetter,
   envelope: unknown,
 ): Pick<LetterDraft, 'text' | 'charset' | 'refusal'> {
   const body = editableOf(kind, letter, envelope);
@@ -67,7 +67,7 @@ export function draftOfBody(
 }
 
 /** Throws a `BodyError` if the edit is not allowed. */
-export function editedBytes(kind: AnyKind, letter: KeptLetter, envelope: unknown, given: string): Buffer {
+export function editedBytes(kind: AnyKind, letter: StoredLetter, envelope: unknown, given: string): Buffer {
   const body = editableOf(kind, letter, envelope);
   if (typeof body === 'string')
     throw new BodyError(`the body cannot be edited, because ${body}. Have it published again`);

@@ -9,24 +9,24 @@ import type { AnyKind } from '../../messages/message-kind.ts';
 import { metadataOf, receivedOf } from '../../messages/received.ts';
 import { headerValueOf, isNumberType, wireNameOf, wireNumberOf, wireValueOf } from '../../rabbitmq/field-tables.ts';
 import { joinProperties, splitProperties } from '../../rabbitmq/raw-properties.ts';
-import { type KeptLetter, keptLetterOf } from '../letter.ts';
+import { type StoredLetter, keptLetterOf } from '../letter.ts';
 import { LETTER_HEADER } from '../read/identity.ts';
-import { messageOfKept, payloadOf, propertiesOfKept } from '../frameworks/message.ts';
+import { messageOfLetter, payloadOf, propertiesOfLetter } from '../frameworks/message.ts';
 import { headersAfterRedrive } from '../send/properties.ts';
 import { isShortText } from '../send/target.ts';
 import { draftOfBody, editedBytes } from './body.ts';
 
 const typeOf = (wire: Buffer | undefined): string => wire?.toString('latin1', 0, 1) ?? 'S';
 
-export function letterIn(envelope: unknown): KeptLetter {
+export function letterIn(envelope: unknown): StoredLetter {
   const letter = keptLetterOf(envelope);
   if (!letter) throw new BodyError('it was not read from a queue');
   return letter;
 }
 
 /** Whether a header would arrive as the operator has set it. A redrive sets, resets or removes the others. */
-function isFree({ sendsBack }: AnyKind, letter: KeptLetter, name: string): boolean {
-  const message = messageOfKept(letter);
+function isFree({ sendsBack }: AnyKind, letter: StoredLetter, name: string): boolean {
+  const message = messageOfLetter(letter);
   const probe = { ...message, headers: { ...message.headers, [name]: 'probe' } };
   return name !== LETTER_HEADER && headersAfterRedrive(probe, sendsBack?.errorHeader)[name] === 'probe';
 }
@@ -34,7 +34,7 @@ function isFree({ sendsBack }: AnyKind, letter: KeptLetter, name: string): boole
 /** Returns the parts that an operator may edit. Throws a `BodyError` if the message was not read from a queue. */
 export function draftOf(kind: AnyKind, envelope: unknown): Omit<LetterDraft, 'queues'> {
   const letter = letterIn(envelope);
-  const wires = new Map(propertiesOfKept(letter).headers);
+  const wires = new Map(propertiesOfLetter(letter).headers);
   const isEditable = (name: string, type = typeOf(wires.get(wireNameOf(name)))) =>
     'St'.includes(type) || (isNumberType(type) && type !== 'T');
   const shown = kind.hide ? hideInBody(kind.hide, withDecodedBody(kind, envelope)) : hideCredentials(envelope);
@@ -71,8 +71,8 @@ export function applyChanges(
   const bytes = text === undefined ? Buffer.from(letter.bytes, 'base64') : editedBytes(kind, letter, envelope, text);
   const properties = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
   const [wires, shown] = [new Map(properties.headers), new Map(Object.entries(letter.headers ?? {}))];
-  const { wrapper } = messageOfKept(letter);
-  const current = new Map(propertiesOfKept(letter).headers);
+  const { wrapper } = messageOfLetter(letter);
+  const current = new Map(propertiesOfLetter(letter).headers);
   for (const [name, value] of Object.entries(changes.headers ?? {})) {
     if (!isShortText(name) || name === '') throw new BodyError('the name of a header must have 1 to 255 bytes');
     if (!isFree(kind, letter, name))
@@ -93,11 +93,11 @@ export function applyChanges(
     }
   }
   const headers = Object.fromEntries(shown);
-  const edited = messageOfKept({ ...letter, headers, bytes: bytes.toString('base64') });
+  const edited = messageOfLetter({ ...letter, headers, bytes: bytes.toString('base64') });
   // The properties of the message are inside the wrapper, too.
   if (wrapper && !edited.wrapper)
     throw new BodyError(`the body must remain a wrapper of ${wrapper.framework.name}. Change the message inside it`);
-  const metadata: Omit<KeptLetter, 'bytes'> = {
+  const metadata: Omit<StoredLetter, 'bytes'> = {
     ...metadataOf(letter),
     headers,
     rawProperties: joinProperties({ ...properties, headers: [...wires] }).toString('base64'),

@@ -2,9 +2,9 @@
 // letter has been sent, so `--again` repeats it. The next death replaces the envelope, and a letter that was not sent gets its old one back.
 import { fieldsOf } from '../../messages/body.ts';
 import { inheritLongNumbers, writeJson } from '../../messages/json.ts';
-import { type KeptLetter, keptLetterOf } from '../letter.ts';
+import { type StoredLetter, keptLetterOf } from '../letter.ts';
 
-const withLetter = (envelope: unknown, received: KeptLetter): Buffer =>
+const withLetter = (envelope: unknown, received: StoredLetter): Buffer =>
   Buffer.from(writeJson(inheritLongNumbers({ ...fieldsOf(envelope), received }, envelope)));
 
 /** `cycle` is the one that the redrive begins. Returns undefined if the message was not read from a queue. */

@@ -8,16 +8,16 @@ import { declaredCharset, readBytes } from './read-bytes.ts';
 import { inheritLongNumbers, parseAsWritten, writeJson } from '../../messages/json.ts';
 import { originalExchangeOf } from '../../rabbitmq/redrive-exchange.ts';
 import { type Decoding, decodeBody } from '../../rabbitmq/foreign/decode.ts';
-import { type KeptLetter, keptLetterOf } from '../letter.ts';
+import { type StoredLetter, keptLetterOf } from '../letter.ts';
 import { LETTER_HEADER, ORIGINAL_ID, ORIGINAL_USER } from '../read/identity.ts';
-import { messageOfKept } from '../frameworks/message.ts';
+import { messageOfLetter } from '../frameworks/message.ts';
 import { headersAfterRedrive } from '../send/properties.ts';
 
 /** Whether the data of the envelope, which we have read as UTF-8, is what the letter declares. */
-function readsAsUtf8(letter: KeptLetter): boolean {
+function readsAsUtf8(letter: StoredLetter): boolean {
   const charset = declaredCharset(letter.properties ?? {}, '');
   if (charset === undefined || /^utf-?8$/i.test(charset)) return true;
-  const { body } = messageOfKept(letter);
+  const { body } = messageOfLetter(letter);
   return isAscii(body) || encodingOf(body, charset) === 'utf-8';
 }
 
@@ -30,10 +30,10 @@ export function bodyOf(envelope: unknown, decode: Decoding['decode'], parse = pa
     const bytes = Buffer.byteLength(letter.bytes, 'base64');
     if (data !== undefined && readsAsUtf8(letter))
       return { format: 'json', json: inheritLongNumbers({ data }, envelope), bytes };
-    return readBytes(messageOfKept(letter), parse);
+    return readBytes(messageOfLetter(letter), parse);
   };
   if (!decode) return withoutDecode();
-  const message = messageOfKept(letter);
+  const message = messageOfLetter(letter);
   const { body, headers, properties } = message;
   const { queue = message.queue, exchange = message.exchange, routingKey = message.routingKey } = letter.death;
   try {
@@ -50,7 +50,7 @@ export function bodyOf(envelope: unknown, decode: Decoding['decode'], parse = pa
 export function changedFieldsOf(envelope: unknown, errorHeader: string | undefined): string[] {
   const letter = keptLetterOf(envelope);
   if (!letter) return [];
-  const message = messageOfKept(letter);
+  const message = messageOfLetter(letter);
   const kept = headersAfterRedrive(message, errorHeader);
   const changed = Object.keys(message.headers).filter((name) => kept[name] !== message.headers[name]);
   const headers = [...changed, LETTER_HEADER, ORIGINAL_ID, ORIGINAL_USER].map((name) => `header.${name}`);

@@ -9,7 +9,7 @@ import { plainHeaders } from '../../rabbitmq/foreign/headers.ts';
 import { firstAnswer, FRAMEWORKS } from './all.ts';
 import type { FailedMessage, Unwrapped } from './framework.ts';
 import { parsed } from './values.ts';
-import type { KeptLetter } from '../letter.ts';
+import type { StoredLetter } from '../letter.ts';
 
 /** The properties of a message have to fit into one frame. */
 const MAX_PROPERTY_BYTES = 128 * 1024;
@@ -74,20 +74,20 @@ export function messageOf(metadata: Metadata, body: Buffer, known?: { data: unkn
   return inner ?? outer;
 }
 
-const messagesOfKept = new WeakMap<KeptLetter, FailedMessage>();
+const messagesOfLetters = new WeakMap<StoredLetter, FailedMessage>();
 
-export function messageOfKept(letter: KeptLetter): FailedMessage {
+export function messageOfLetter(letter: StoredLetter): FailedMessage {
   const diedIn = letter.death.queue ?? letter.death.inferredQueue;
   const message =
-    messagesOfKept.get(letter) ?? Object.assign(messageOf(letter, Buffer.from(letter.bytes, 'base64')), { diedIn });
-  messagesOfKept.set(letter, message);
+    messagesOfLetters.get(letter) ?? Object.assign(messageOf(letter, Buffer.from(letter.bytes, 'base64')), { diedIn });
+  messagesOfLetters.set(letter, message);
   return message;
 }
 
 /** The properties of a letter's message, in wire format. An operator's edits are among the letter's own headers, so those win. */
-export function propertiesOfKept(letter: KeptLetter): SplitProperties {
+export function propertiesOfLetter(letter: StoredLetter): SplitProperties {
   const own = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
-  const { wrapper } = messageOfKept(letter);
+  const { wrapper } = messageOfLetter(letter);
   if (!wrapper) return own;
   const inner = wirePropertiesOf(wrapper);
   return { ...inner, headers: [...new Map([...(inner.headers ?? []), ...(own.headers ?? [])])] };

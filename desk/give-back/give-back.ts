@@ -19,7 +19,7 @@ import { shellWord } from '../../runtime/shell.ts';
 import { brokerIn, homeOf, type Look, withDatabase, withSurvey } from '../plan/look.ts';
 import { sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
 import { findKindsWithLetters, heldLetters } from './held.ts';
-import type { KeptLetter } from '../letter.ts';
+import type { StoredLetter } from '../letter.ts';
 import { listTakenQueues, releaseClaims, removeExchanges } from './leaving.ts';
 import { belongsTo, describePlace, isAt, isHomeOfUnrecorded, placeOf, replaceCommandFor } from '../plan/origin.ts';
 import { createPublisher } from '../send/publish.ts';
@@ -132,7 +132,7 @@ async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, optio
       const { survey, connection } = look;
       const checks = new Map<string, OriginCheck>();
       for (const kind of visit.kinds) checks.set(kind, await originCheckFor(pool, kind, connection));
-      const refusalOf = (kind: string, letter: KeptLetter) =>
+      const refusalOf = (kind: string, letter: StoredLetter) =>
         checks.get(kind)?.(letter) ??
         whyWouldExpire(survey.queues.get(letter.queue ?? ''), letter.properties?.expiration);
       visit.planned = await planReturns(pool, visit, options, refusalOf);
@@ -199,7 +199,7 @@ async function planReturns(
   pool: Pool,
   { virtualHost, kinds }: Visit,
   options: GivingBack,
-  refusalOf: (kind: string, letter: KeptLetter) => string | undefined,
+  refusalOf: (kind: string, letter: StoredLetter) => string | undefined,
 ): Promise<Planned[]> {
   const planned = new Map<string, Planned>();
   for await (const batch of heldLetters(pool, kinds))
@@ -219,7 +219,7 @@ async function planReturns(
 }
 
 /** Returns why a letter must not go to our virtual host, or undefined if it came from there. */
-type OriginCheck = (letter: KeptLetter) => string | undefined;
+type OriginCheck = (letter: StoredLetter) => string | undefined;
 
 async function originCheckFor(pool: Pool, kind: string, connection: BrokerConnection): Promise<OriginCheck> {
   const elsewhere = (place = 'another broker or virtual host') =>

@@ -3,9 +3,9 @@ import { selectMessages, withLargeBody } from '../../db/destination/messages/mes
 import { type Pool, rowsOf, withClient } from '../../db/pool.ts';
 import { parsedOfKept } from '../../messages/body.ts';
 import type { KeptMessage } from '../../messages/message.ts';
-import { type KeptLetter, keptLetterOf } from '../letter.ts';
+import { type StoredLetter, keptLetterOf } from '../letter.ts';
 
-export type Batch = { row: KeptMessage; envelope: unknown; letter: KeptLetter }[];
+export type Batch = { row: KeptMessage; envelope: unknown; letter: StoredLetter }[];
 
 const AT_ONCE = 100;
 

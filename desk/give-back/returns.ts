@@ -7,7 +7,7 @@ import { headerValueOf } from '../../rabbitmq/field-tables.ts';
 import { joinProperties, type SplitProperties, splitProperties } from '../../rabbitmq/raw-properties.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { undoRedirect } from '../edit/redirect.ts';
-import type { KeptLetter } from '../letter.ts';
+import type { StoredLetter } from '../letter.ts';
 import { isDeliveryCount, ORIGINAL_USER, returnHashOf } from '../read/identity.ts';
 import { lettersOf } from './held.ts';
 import { type Outcome, type Publication, publishAsUser, type Publisher } from '../send/publish.ts';
@@ -66,7 +66,7 @@ async function publishInOrder({ publish, isAlone }: Publisher, sends: readonly R
 }
 
 /** A letter returns as we have read it, without a header of ours. So we recognize it by the hash of its next delivery. */
-function returnOf(letter: KeptLetter, queue: string): Pick<Returned, 'user' | 'publicationOf' | 'deliveryHash'> {
+function returnOf(letter: StoredLetter, queue: string): Pick<Returned, 'user' | 'publicationOf' | 'deliveryHash'> {
   const { userId, headers = [], ...properties } = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
   // The default exchange would send copies to the queues that `CC` names.
   const kept = headers.flatMap(([name, value]): [string, Buffer][] =>

@@ -25,7 +25,7 @@ import { deskMarkerOf, markersOf } from '../../rabbitmq/markers.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { shellWord } from '../../runtime/shell.ts';
-import type { KeptLetter } from '../letter.ts';
+import type { StoredLetter } from '../letter.ts';
 
 export interface Holder {
   /** The kind's name, and then its aliases. */
@@ -64,7 +64,7 @@ export async function isAt(connection: BrokerConnection, host: VirtualHost): Pro
 }
 
 /** Whether a letter may go to the virtual host of this origin. */
-export const belongsTo = ({ virtualHost = UNRECORDED }: KeptLetter, { host, replaces }: Origin): boolean =>
+export const belongsTo = ({ virtualHost = UNRECORDED }: StoredLetter, { host, replaces }: Origin): boolean =>
   virtualHost === host.id || replaces.includes(virtualHost);
 
 export const replaceCommandFor = (kind: string): string => `order-ingestion recovery replace-broker ${shellWord(kind)}`;

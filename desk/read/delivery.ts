@@ -13,7 +13,7 @@ import { hashOfQueue } from '../../rabbitmq/foreign/queue.ts';
 import { incomingOf, type StoreOptions } from '../../plugins/queues/store.ts';
 import { type Death, deathOf } from './death.ts';
 import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
-import type { KeptLetter } from '../letter.ts';
+import type { StoredLetter } from '../letter.ts';
 import { deadOf, hashesOf, identityOf, readMark } from './identity.ts';
 import { messageOf, payloadOf } from '../frameworks/message.ts';
 import type { Seen } from './recognize.ts';
@@ -90,7 +90,7 @@ export function rowOf(
   const { retry, why } = decide(death, past, options);
   const at = new Date(Date.now() + (retry?.delay ?? 0));
   const { queue, inferredQueue, basis, exchange, routingKey, cc, expiration } = death;
-  const metadata: Omit<KeptLetter, 'bytes'> = {
+  const metadata: Omit<StoredLetter, 'bytes'> = {
     ...incoming.metadata,
     death: { queue, inferredQueue, basis, exchange, routingKey, cc, expiration, hashes },
     virtualHost: options.virtualHost,

@@ -5,9 +5,9 @@ import { MAX_HELD_LETTERS } from '../../messages/foreign-death.ts';
 import { type AnyKind, namesOf } from '../../messages/message-kind.ts';
 import { describeHazard, hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { inTime, shareReading } from '../../runtime/abort.ts';
-import type { createLookout } from '../../rabbitmq/foreign/hazard-monitor.ts';
+import type { createHazardMonitor } from '../../rabbitmq/foreign/hazard-monitor.ts';
 
-type Lookout = ReturnType<typeof createLookout>;
+type HazardMonitor = ReturnType<typeof createHazardMonitor>;
 
 /** How long we reuse a count, in milliseconds. A slow one lasts for `SLOWDOWN` times its duration. */
 const INTERVAL = { shortest: 1_000, longest: 30_000 };
@@ -22,7 +22,7 @@ const FLOODED = hazard(
 );
 
 /**
- * Returns a function that adds the limit to the obstacles of a source's lookout. All queues of a kind share one count, which is only
+ * Returns a function that adds the limit to the obstacles of a source's hazardMonitor. All queues of a kind share one count, which is only
  * refreshed when a reader looks at its queue. A pattern does that only for a queue with letters.
  */
 export function createFloodLimit(kind: AnyKind, { pool, logger }: Pick<PartContext, 'pool' | 'logger'>) {
@@ -43,15 +43,15 @@ export function createFloodLimit(kind: AnyKind, { pool, logger }: Pick<PartConte
   );
   let first: Promise<unknown> | undefined;
 
-  return (source: string, lookout: Lookout): Lookout => {
-    if (!kind.sendsBack) return lookout;
-    const look: Lookout['look'] = async (connection, reader) => {
+  return (source: string, hazardMonitor: HazardMonitor): HazardMonitor => {
+    if (!kind.sendsBack) return hazardMonitor;
+    const look: HazardMonitor['look'] = async (connection, reader) => {
       // Later counts run in the background, so that a slow one delays no queue.
       const counting = refresh();
       await (first ??= inTime(counting, FIRST_WAIT));
-      const outlook = await lookout.look(connection, reader);
+      const outlook = await hazardMonitor.look(connection, reader);
       return floods.has(source) ? { ...outlook, obstacle: outlook.obstacle ?? FLOODED } : outlook;
     };
-    return { ...lookout, look };
+    return { ...hazardMonitor, look };
   };
 }

@@ -25,7 +25,7 @@ const LEAVE_TIMEOUT = 1_000;
 const REFUSAL_INTERVAL = 2_000;
 const RECLAIM_INTERVAL = 60_000;
 
-export function createCustody(read: ReadQueue, { configuration, pool, logger, stop }: PartContext, steps: Steps) {
+export function createOwnership(read: ReadQueue, { configuration, pool, logger, stop }: PartContext, steps: Steps) {
   const { kind, queue, isSelected } = read;
   const desk = deskOf(configuration.rabbitmq);
   const names = namesOf(kind);

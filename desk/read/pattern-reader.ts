@@ -8,19 +8,19 @@ import type { Survey } from '../../rabbitmq/survey.ts';
 import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
-import { createCustody } from './ownership.ts';
+import { createOwnership } from './ownership.ts';
 import type { Books } from './bookkeeping.ts';
 import { createFloodLimit } from './flood.ts';
 import { slowdownFor, surveyorOf } from '../../rabbitmq/foreign/inspect.ts';
 import type { LaneAccess } from '../../plugins/queues/lane-access.ts';
-import { createLookout } from '../../rabbitmq/foreign/hazard-monitor.ts';
-import { createPass } from '../../plugins/queues/batch.ts';
+import { createHazardMonitor } from '../../rabbitmq/foreign/hazard-monitor.ts';
+import { createBatchStore } from '../../plugins/queues/batch.ts';
 import { candidatesIn, unmatchedIn } from '../plan/candidates.ts';
 import { matchesNothing, needsManagement } from '../plan/matches.ts';
 import { createPlanner } from '../plan/planner.ts';
 import { type ReadQueue, sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
 import { connectTo, queueInlet } from '../../rabbitmq/foreign/reader.ts';
-import { createRota } from './round-robin.ts';
+import { createRoundRobin } from './round-robin.ts';
 import { createStallMonitor } from '../../rabbitmq/foreign/stalls.ts';
 import { createSteps } from '../../rabbitmq/foreign/steps.ts';
 import type { Tallies } from '../../rabbitmq/foreign/tally.ts';
@@ -53,14 +53,14 @@ export async function consumeMatches(
   const steps = createSteps(`the queues of ${kind.name}`, { ...context, logger }, onProblem);
   const isFailing = () => steps.problems.has('storing') || steps.problems.has('publishing tickets');
   const stalls = createStallMonitor({ ...context, logger }, { isFailing, isPattern: true });
-  const pass = stalls.watchStoring(await createPass(read, context, { steps, lane, logger }));
+  const pass = stalls.watchStoring(await createBatchStore(read, context, { steps, lane, logger }));
   const withFloodLimit = createFloodLimit(kind, context);
-  const lookoutOf = rememberingAll((name: string) =>
+  const hazardMonitorOf = rememberingAll((name: string) =>
     stalls.watch(
       name,
       withFloodLimit(
         sourceOf(name),
-        createLookout(
+        createHazardMonitor(
           { ...read, queue: { source: sourceOf(name), name, url: many.url, virtualHost: many.virtualHost } },
           surveyor,
           logger,
@@ -68,10 +68,10 @@ export async function consumeMatches(
       ),
     ),
   );
-  const rota = createRota(stalls);
+  const roundRobin = createRoundRobin(stalls);
   const said = new Map<string, Set<string>>();
   const planner = createPlanner(read, rabbitmq, pool);
-  const custody = createCustody(read, { ...context, logger }, steps);
+  const ownership = createOwnership(read, { ...context, logger }, steps);
   let books: Books | undefined;
   let planned: Survey | undefined;
   let storedAt = -Infinity;
@@ -94,8 +94,8 @@ export async function consumeMatches(
     if (error === undefined) steps.succeeds('checking it');
     else steps.fails('checking it', new Error(needsManagement(error)));
     if (!survey || survey === planned) return;
-    if (!(await custody.isAlone(survey))) {
-      rota.set([]);
+    if (!(await ownership.isAlone(survey))) {
+      roundRobin.set([]);
       planned = survey;
       return;
     }
@@ -109,23 +109,23 @@ export async function consumeMatches(
     for (const { queue, obstacle } of matches)
       sayOnce(`plan ${queue.name}`, obstacle && `leaving queue ${queue.name} alone: ${describeHazard(obstacle)}`);
     // Only the next survey shows whether our new claims came first.
-    const hasClaimed = await custody.claim(connection, survey, free);
+    const hasClaimed = await ownership.claim(connection, survey, free);
     const owned = hasClaimed ? free.filter((name) => claimsIn(survey).has(name)) : free;
     surveyAt = hasClaimed ? performance.now() : nextAt;
-    if (rota.set(owned)) logger.info({ queues: owned.length }, 'reading dead-letter queues');
+    if (roundRobin.set(owned)) logger.info({ queues: owned.length }, 'reading dead-letter queues');
     planned = survey;
   }
 
   /** AMQP shows a new consumer seconds before the survey does, and also if the survey never will. */
   async function leaveToConsumer(name: string): Promise<void> {
-    if (await planner.isOfAnotherProgram(name)) rota.remove(name);
-    else rota.rest(name);
+    if (await planner.isOfAnotherProgram(name)) roundRobin.remove(name);
+    else roundRobin.rest(name);
   }
 
   /** Resolves with true if it has stored letters. */
   async function visit(connection: BrokerConnection, name: string): Promise<boolean> {
-    const lookout = lookoutOf(name);
-    const outlook = await unlessAborted(lookout.look(connection), stop);
+    const hazardMonitor = hazardMonitorOf(name);
+    const outlook = await unlessAborted(hazardMonitor.look(connection), stop);
     const { obstacle } = outlook;
     sayOnce(`visit ${name}`, obstacle && `leaving queue ${name} alone: ${describeHazard(obstacle)}`);
     const hasConsumer = Boolean(outlook.counts?.consumers);
@@ -134,7 +134,7 @@ export async function consumeMatches(
     // Polling leaves no message in transit at the end of a visit, but quorum queues with a single active consumer refuse it.
     const polls = outlook.polls || !planned?.queues.get(name)?.hasSingleActiveConsumer;
     // A quorum queue counts each polled message as a consumer, until it has processed the acknowledgment.
-    if (!polls || outlook.type === 'quorum') await custody.announce(name);
+    if (!polls || outlook.type === 'quorum') await ownership.announce(name);
     const enough = new AbortController();
     const timer = setTimeout(() => enough.abort(), LONGEST_VISIT);
     const { signal, release } = follow(stop, enough.signal);
@@ -147,8 +147,8 @@ export async function consumeMatches(
     };
     try {
       const way = { ...outlook, polls, batchSize, batchWait, onEmpty, tally: read.tallies.of(name) };
-      await lookout.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
-        await pass(batch, { source: sourceOf(name), queueName: name, virtualHost: custody.virtualHost(), books });
+      await hazardMonitor.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
+        await pass(batch, { source: sourceOf(name), queueName: name, virtualHost: ownership.virtualHost(), books });
         hasStored = true;
         if (batch.size >= (outlook.counts?.ready ?? 0)) enough.abort();
       });
@@ -157,7 +157,7 @@ export async function consumeMatches(
       release();
     }
     sayOnce(`refusal ${name}`, undefined);
-    if (emptyPolls > 0) await custody.announce(name);
+    if (emptyPolls > 0) await ownership.announce(name);
     return hasStored;
   }
 
@@ -165,16 +165,16 @@ export async function consumeMatches(
 
   async function session(works: () => void): Promise<void> {
     const connection = await connectTo(many, rabbitmq, `consumer: ${kind.name}`);
-    books = custody.openBooks(connection);
+    books = ownership.openBooks(connection);
     try {
       steps.report();
       while (!stop.aborted) {
         let hasStored = false;
         // This goes on while the lane is paused, so that we miss no reader that comes and goes meanwhile.
-        const isPlanned = context.isConsuming() && (await custody.settle(connection));
+        const isPlanned = context.isConsuming() && (await ownership.settle(connection));
         if (isPlanned) await unlessAborted(replan(connection), stop);
         if (isPlanned && (await isOpen())) {
-          const { filled, consumed } = await rota.ask(connection, planned);
+          const { filled, consumed } = await roundRobin.ask(connection, planned);
           for (const name of consumed) await leaveToConsumer(name);
           for (const name of filled) {
             if (!(await isOpen())) break;
@@ -186,7 +186,7 @@ export async function consumeMatches(
               return false;
             });
             if (await visiting) hasStored = true;
-            else rota.rest(name);
+            else roundRobin.rest(name);
           }
           steps.succeeds('reading');
           works();
@@ -203,6 +203,6 @@ export async function consumeMatches(
   try {
     await keepRunning(session, { stop, onFailure: (error) => steps.fails('reading', error) });
   } finally {
-    await custody.leave();
+    await ownership.leave();
   }
 }

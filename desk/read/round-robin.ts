@@ -9,7 +9,7 @@ const LATELY = 900_000;
 /** How long we leave a queue out after a visit or a question has had no result, in milliseconds. */
 const REST = 2_000;
 
-export function createRota(stalls: StallMonitor) {
+export function createRoundRobin(stalls: StallMonitor) {
   /** Maps each queue to the time when it last had letters. The one that has waited longest for its turn comes first. */
   let queues = new Map<string, number>();
   const restsUntil = new Map<string, number>();

@@ -6,9 +6,9 @@ import { retentionOf } from '../../messages/retention.ts';
 import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { SHORT_TTL } from '../../rabbitmq/hazards/sending.ts';
 import { hashOfQueue, type ReadQueue } from '../../rabbitmq/foreign/queue.ts';
-import type { KeptLetter } from '../letter.ts';
+import type { StoredLetter } from '../letter.ts';
 import { contentHashesOf, writeMark } from '../read/identity.ts';
-import { messageOfKept, propertiesOfKept } from '../frameworks/message.ts';
+import { messageOfLetter, propertiesOfLetter } from '../frameworks/message.ts';
 import { lastDeathOf } from '../read/death.ts';
 import type { Batch } from './batch.ts';
 import type { Outgoing } from './broker.ts';
@@ -23,9 +23,9 @@ import { transmit } from './transmit.ts';
 const DEFAULT_KEEP = 7 * 24 * 3_600_000;
 
 /** The stored hashes describe the letter as it arrived, and an edit may have changed it since. */
-const currentHashesOf = (letter: KeptLetter): LetterHashes => ({
+const currentHashesOf = (letter: StoredLetter): LetterHashes => ({
   ...letter.death.hashes,
-  ...contentHashesOf(messageOfKept(letter), propertiesOfKept(letter).messageId),
+  ...contentHashesOf(messageOfLetter(letter), propertiesOfLetter(letter).messageId),
 });
 
 export type Dispatch = ReturnType<typeof createDispatch>;
@@ -37,10 +37,10 @@ export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHe
 
   function outgoingOf({ letter, origin, standing }: Due, { route }: Plan): Outgoing {
     const mark = writeMark(standing.messageId, standing.cycle);
-    const message = messageOfKept(letter);
+    const message = messageOfLetter(letter);
     const keepsCounters = origin === 'retry';
     return {
-      properties: propertiesOfKept(letter),
+      properties: propertiesOfLetter(letter),
       body: bodyFor({ message, mark, keepsCounters }),
       changes: { message, mark, cc: route.cc, expiration: letter.death.expiration, errorHeader, keepsCounters },
     };

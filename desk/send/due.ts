@@ -1,7 +1,7 @@
 // A letter whose handler is running, and the ways in which that can end.
 import type { LetterStanding, Send } from '../store/sends.ts';
 import type { Log } from '../../messages/log.ts';
-import type { KeptLetter } from '../letter.ts';
+import type { StoredLetter } from '../letter.ts';
 
 /** The letter has changed since its handler started, or nothing has asked to send it. */
 export const NOT_DUE = 'not due';
@@ -12,7 +12,7 @@ export type Result = { queue: string; checkIn?: number } | { error: unknown } | 
 export interface Due {
   /** The parsed envelope, and its part `received`. */
   body: unknown;
-  letter: KeptLetter;
+  letter: StoredLetter;
   standing: LetterStanding;
   origin: 'retry' | 'redrive';
   /** The saved result of the step `send`. */

@@ -9,10 +9,10 @@ import { deadLetterRouteOf, matchesTopic, routeOf } from '../../rabbitmq/routing
 import type { Survey, View } from '../../rabbitmq/survey.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
-import { messageOfKept } from '../frameworks/message.ts';
+import { messageOfLetter } from '../frameworks/message.ts';
 import { deadLetteringOf, frameworkReportOf } from '../read/death.ts';
 import { whyNoCanary } from './canary.ts';
-import type { KeptLetter } from '../letter.ts';
+import type { StoredLetter } from '../letter.ts';
 import { ADDED_BYTES, headersAfterRedrive } from './properties.ts';
 import {
   isDerivedFrom,
@@ -71,7 +71,7 @@ export function createPlanner(lookups: Lookups) {
   const routesByHeaders = [...(survey?.exchanges.values() ?? [])].some(({ type }) => !BY_KEYS.includes(type));
   const plans = new Map<string, Promise<Plan | Refused>>();
 
-  function needsOf(letter: KeptLetter, target: Route, options: PlanOptions): Needs {
+  function needsOf(letter: StoredLetter, target: Route, options: PlanOptions): Needs {
     const { headers = {} } = letter;
     const { queue } = target;
     const known = isShortText(target.routingKey) ? target : routeByConvention(letter, queue, survey);
@@ -79,7 +79,7 @@ export function createPlanner(lookups: Lookups) {
     const limitsBytes = survey?.queues.get(queue)?.maxBytes !== undefined;
     return {
       route: { ...target, ...(known ?? inferKey(letter, queue, survey)) },
-      headers: routesByHeaders ? headersAfterRedrive(messageOfKept(letter), options.errorHeader) : {},
+      headers: routesByHeaders ? headersAfterRedrive(messageOfLetter(letter), options.errorHeader) : {},
       bytes: limitsBytes ? Buffer.byteLength(letter.bytes, 'base64') : 0,
       propertyBytes: limitsBytes ? Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES : 0,
       expiration: Number.isNaN(expiration) ? undefined : expiration,
@@ -97,8 +97,8 @@ export function createPlanner(lookups: Lookups) {
     };
   }
 
-  return async (letter: KeptLetter, options: PlanOptions): Promise<Plan | Refused> => {
-    const message = messageOfKept(letter);
+  return async (letter: StoredLetter, options: PlanOptions): Promise<Plan | Refused> => {
+    const message = messageOfLetter(letter);
     const refusal =
       message.wrapper?.doubt ?? firstAnswer(frameworksOf(message), ({ whyUseless }) => whyUseless?.(message));
     if (refusal !== undefined) return { refusal };
@@ -170,8 +170,8 @@ async function planRoute(
 const exchangeOf = ({ exchange }: Route): string => originalExchangeOf(isShortText(exchange) ? exchange : '');
 
 /** The exchange to which the letter's service has published it, unless that was the broker or a framework, which derive no names. */
-function parkedThrough(letter: KeptLetter, queue: string): string {
-  const message = messageOfKept(letter);
+function parkedThrough(letter: StoredLetter, queue: string): string {
+  const message = messageOfLetter(letter);
   return deadLetteringOf(message.headers, queue) || frameworkReportOf(message)
     ? ''
     : originalExchangeOf(message.exchange);
@@ -202,8 +202,8 @@ function waysOf({ route, headers = {}, parked }: Needs, survey: Survey | undefin
 }
 
 /** Asks the letter's framework for a route that its headers do not record. */
-function routeByConvention(letter: KeptLetter, name: string, survey: Survey | undefined) {
-  const message = messageOfKept(letter);
+function routeByConvention(letter: StoredLetter, name: string, survey: Survey | undefined) {
+  const message = messageOfLetter(letter);
   const found = survey?.queues.get(name);
   const queue = found && { ...found, bindings: found.bindings.filter(({ source }) => !isRedriveExchange(source)) };
   return firstAnswer(frameworksOf(message), (framework) => framework.routeOf?.(message, queue));
@@ -213,7 +213,7 @@ const IGNORE_KEYS = ['fanout', 'headers'];
 
 /** Infers a dead letter's routing key when it is missing from the headers. */
 function inferKey(
-  letter: KeptLetter,
+  letter: StoredLetter,
   name: string,
   survey: Survey | undefined,
 ): Pick<Route, 'exchange' | 'routingKey'> {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { type Described, surveyLike } from '../../rabbitmq/survey.fixture.ts';
 import type { View } from '../../rabbitmq/survey.ts';
 import { deathOf } from '../read/death.ts';
-import type { KeptLetter } from '../letter.ts';
+import type { StoredLetter } from '../letter.ts';
 import { messageOf } from '../frameworks/message.ts';
 import { createPlanner } from './route.ts';
 
@@ -32,7 +32,7 @@ const survey = surveyLike(BROKER);
 
 function plan(
   headers: Record<string, unknown>,
-  more: Partial<KeptLetter> = {},
+  more: Partial<StoredLetter> = {},
   {
     mayDeclare = true,
     options = { returnTo: 'billing' },

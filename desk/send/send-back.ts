@@ -8,7 +8,7 @@ import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { type HandlerContext, type Query, StepDone } from '../../messages/steps.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { readQueueOf } from '../../rabbitmq/foreign/queue.ts';
-import { type KeptLetter, keptLetterOf } from '../letter.ts';
+import { type StoredLetter, keptLetterOf } from '../letter.ts';
 import { sendersOf } from '../read/progress.ts';
 import { createOverdueCheck, FALLBACK } from '../watch/overdue.ts';
 import { type Due, NOT_DUE, type Result } from './due.ts';
@@ -16,7 +16,7 @@ import { createSender } from './sender.ts';
 
 interface Call {
   body: unknown;
-  letter: KeptLetter;
+  letter: StoredLetter;
   context: HandlerContext;
   resolve: (result: Result) => void;
   /** A value of `performance.now()`. */
@@ -75,7 +75,7 @@ export function createSendBack(kind: AnyKind, configuration: ConsumerConfigurati
   }
 
   /** A letter whose lease has expired can start again while its first batch is still running, and must then wait for that outcome. */
-  async function sendOnce(body: unknown, letter: KeptLetter, context: HandlerContext): Promise<Result> {
+  async function sendOnce(body: unknown, letter: StoredLetter, context: HandlerContext): Promise<Result> {
     const { messageId } = context;
     const call: Call = { body, letter, context, startedAt: performance.now(), resolve: () => undefined };
     const earlier = inFlight.get(messageId);
@@ -117,7 +117,7 @@ const holdingOnlyGroup = (error: unknown): unknown =>
   error instanceof Unavailable ? new Unavailable(error.service, { cause: error.cause, scope: 'group' }) : error;
 
 /** The death before a retry is the first attempt of its cycle. A redrive has none, even if its letter was once meant to be retried. */
-function originOf(standing: LetterStanding, { retry }: KeptLetter, context: HandlerContext): Due['origin'] | undefined {
+function originOf(standing: LetterStanding, { retry }: StoredLetter, context: HandlerContext): Due['origin'] | undefined {
   const { cycle, attempt, error, operation } = standing;
   if (cycle === 0) return undefined;
   if (!error) return operation === null && retry?.cycle === cycle ? 'retry' : 'redrive';

@@ -10,8 +10,8 @@ import type { Survey } from '../../rabbitmq/survey.ts';
 import { ownQueuesIn } from '../plan/candidates.ts';
 import { prefixedIn, recordedRouteOf } from '../frameworks/handmade.ts';
 import { boundByKey, type Inference, inferQueue, mayBeLive, reachedBy, routeAfterDelay } from '../read/inference.ts';
-import type { KeptLetter } from '../letter.ts';
-import { messageOfKept } from '../frameworks/message.ts';
+import type { StoredLetter } from '../letter.ts';
+import { messageOfLetter } from '../frameworks/message.ts';
 import { deadLetteringOf, deathOf, frameworkReportOf, lastDeathOf } from '../read/death.ts';
 
 export interface Refused {
@@ -47,7 +47,7 @@ const CHOOSE = 'Make returnTo a function that chooses the queue for each letter'
 
 /** Throws what a function in `returnTo` throws. */
 export async function targetOf(
-  letter: KeptLetter,
+  letter: StoredLetter,
   options: SendingBack,
   broker: Surroundings,
 ): Promise<Route | Refused> {
@@ -63,7 +63,7 @@ export async function targetOf(
     return { refusal: `returnTo names ${returnTo}, but it has once failed in ${recorded.queue}. ${CHOOSE}` };
   const origin: Origin = typeof later === 'object' ? later : await pastDelayQueue(recorded, letter, broker);
   const fixed = typeof returnTo === 'string' && !(await isCertain(origin, broker)) ? returnTo : undefined;
-  const reached = reachedBy(origin, messageOfKept(letter), broker.survey);
+  const reached = reachedBy(origin, messageOfLetter(letter), broker.survey);
   const given: unknown = chosen ?? fixed ?? origin.queue;
   const { queue: inferred, candidates = [] } = given === undefined ? await inferFor(origin, letter, broker) : {};
   const queue = given ?? inferred;
@@ -83,7 +83,7 @@ export async function targetOf(
     queue === origin.queue && chosen === undefined && !deadLetteringOf(letter.headers ?? {}, queue);
   if (isNamedByService && broker.survey && isOfDesk(queue, broker.survey))
     return refuse(`its headers name queue ${queue}, which belongs to a desk or holds dead letters`);
-  const others = queue === fixed ? (reached ?? boundByKey(messageOfKept(letter), queue, broker.survey)) : undefined;
+  const others = queue === fixed ? (reached ?? boundByKey(messageOfLetter(letter), queue, broker.survey)) : undefined;
   if (others && !others.some((other) => leadsTo(other, queue, broker.survey)))
     return { refusal: `returnTo names ${queue}, but its route leads to ${listOf(others) || 'no queue'}. ${CHOOSE}` };
 
@@ -94,17 +94,17 @@ export async function targetOf(
   return isOtherAddress ? { queue, basis: 'guess' } : { queue, basis: 'guess', routingKey, exchange, cc };
 }
 
-function neverDied(origin: Origin, letter: KeptLetter, { errorHeader }: SendingBack, survey: Survey | undefined) {
-  const message = messageOfKept(letter);
+function neverDied(origin: Origin, letter: StoredLetter, { errorHeader }: SendingBack, survey: Survey | undefined) {
+  const message = messageOfLetter(letter);
   return mayBeLive(message, { ...origin, how: deathOf(message, { errorHeader }).how }, survey);
 }
 
 const isOfDesk = (queue: string, survey: Survey): boolean => claimsIn(survey).has(queue) || ownQueuesIn(survey)(queue);
 
 /** The survey of today decides. A queue that has since been deleted would make another look like the only one, so the earlier answer must agree. */
-async function inferFor(origin: Origin, letter: KeptLetter, broker: Surroundings): Promise<Inference> {
+async function inferFor(origin: Origin, letter: StoredLetter, broker: Surroundings): Promise<Inference> {
   const { inferredQueue: earlier } = letter.death;
-  const { queue, candidates } = inferQueue(messageOfKept(letter), origin, broker.survey);
+  const { queue, candidates } = inferQueue(messageOfLetter(letter), origin, broker.survey);
   if (!broker.survey && earlier !== undefined) return { queue: earlier, candidates };
   if (queue === undefined) return { candidates };
   if (earlier !== undefined && earlier !== queue) return { candidates: [earlier, queue] };
@@ -112,9 +112,9 @@ async function inferFor(origin: Origin, letter: KeptLetter, broker: Surroundings
 }
 
 /** The stored route may be incomplete, so the rest is read from the message. */
-function originOf(letter: KeptLetter, { errorHeader }: SendingBack): Origin {
+function originOf(letter: StoredLetter, { errorHeader }: SendingBack): Origin {
   const { death, headers: all = {} } = letter;
-  const message = messageOfKept(letter);
+  const message = messageOfLetter(letter);
   // If a framework has parked the letter, a header such as `source_queue` is the publisher's.
   const headers = frameworkReportOf(message) ? prefixedIn(all) : all;
   const readAgain = () => deathOf(message, { errorHeader });
@@ -137,12 +137,12 @@ function originOf(letter: KeptLetter, { errorHeader }: SendingBack): Origin {
  */
 function laterOrigin(
   { queue }: Origin,
-  letter: KeptLetter,
+  letter: StoredLetter,
   { errorHeader = '' }: SendingBack,
   survey: Survey | undefined,
 ) {
   const { headers = {} } = letter;
-  const message = messageOfKept(letter);
+  const message = messageOfLetter(letter);
   if (queue === undefined || deadLetteringOf(headers, queue) !== 'rejected') return undefined;
   if (frameworkReportOf(message)?.queue !== undefined) return undefined;
   const last = survey?.queues.get(String(lastDeathOf(headers)?.queue));
@@ -162,7 +162,7 @@ const isServed = async (queue: string, { depthOf }: Surroundings): Promise<boole
 };
 
 /** If a letter has only waited for a retry in the queue where it expired, returns the route by which it left that queue. */
-async function pastDelayQueue(origin: Origin, letter: KeptLetter, broker: Surroundings): Promise<Origin> {
+async function pastDelayQueue(origin: Origin, letter: StoredLetter, broker: Surroundings): Promise<Origin> {
   const { queue: name, basis } = origin;
   if (basis !== 'expiry' || !isShortText(name) || (await isServed(name, broker))) return origin;
   const { survey } = broker;

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fieldsOf } from '../../messages/body.ts';
 import { waysOutOf } from '../../rabbitmq/dead-lettering.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
-import type { KeptLetter } from '../letter.ts';
-import { messageOfKept } from '../frameworks/message.ts';
+import type { StoredLetter } from '../letter.ts';
+import { messageOfLetter } from '../frameworks/message.ts';
 import type { Broker } from './broker.ts';
 
 export const mayHaveExpired = (queue: string): string =>
@@ -38,8 +38,8 @@ function delayAfterRejection(name: string, survey: Survey | undefined): number {
 }
 
 /** How many milliseconds the letter has spent in the delay queues of its service. Its next failure may take as long to reach us. */
-export function detourOf(letter: KeptLetter, queue: string, survey: Survey | undefined): number {
-  const { headers, wrapper } = messageOfKept(letter);
+export function detourOf(letter: StoredLetter, queue: string, survey: Survey | undefined): number {
+  const { headers, wrapper } = messageOfLetter(letter);
   // A wrapper has no `x-death` of its own.
   let total = Math.max(0, (wrapper?.report.deliveries ?? 1) - 1) * delayAfterRejection(queue, survey);
   for (const death of Object.values(fieldsOf(headers['x-death'])).map(fieldsOf)) {

@@ -15,7 +15,7 @@ import { type ForeignQueue, foreignQueueOf, sourceOfQueue } from '../../rabbitmq
 import { bodyOf, changedFieldsOf } from '../../desk/fields/body.ts';
 import { faultOf, isText } from './faults.ts';
 import { firstAnswer, frameworksOf } from '../../desk/frameworks/all.ts';
-import { type KeptLetter, keptLetterOf } from '../../desk/letter.ts';
+import { type StoredLetter, keptLetterOf } from '../../desk/letter.ts';
 import type { DeadLettersOptions } from './options.ts';
 
 /** How many dead letters a consumer sends back concurrently. They share their statements, and a crash can repeat them. */
@@ -134,7 +134,7 @@ function queueOf(
 }
 
 /** The letters of one queue form a group, so that a queue which is full holds up no others. */
-function likelyQueueOf(letter: KeptLetter | undefined, returnTo: DeadLettersOptions['returnTo']): string | undefined {
+function likelyQueueOf(letter: StoredLetter | undefined, returnTo: DeadLettersOptions['returnTo']): string | undefined {
   const diedIn = letter?.death.queue;
   try {
     return (

@@ -10,7 +10,7 @@ import { type ReadQueue, virtualHostNameOf } from '../../rabbitmq/foreign/queue.
 import type { Steps } from '../../rabbitmq/foreign/steps.ts';
 import { storeDeliveries, type StoreOptions } from './store.ts';
 
-export async function createPass(
+export async function createBatchStore(
   { kind, queue, store: loadStore }: ReadQueue,
   context: PartContext,
   { steps: { keepTrying }, lane, logger }: { steps: Steps; lane: LaneAccess; logger: Logger },

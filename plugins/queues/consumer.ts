@@ -12,13 +12,13 @@ import { follow, inTime, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { createMeters } from '../../runtime/meters.ts';
 import { createTasks } from '../../runtime/tasks.ts';
-import { createCustody } from '../../desk/read/ownership.ts';
+import { createOwnership } from '../../desk/read/ownership.ts';
 import type { Books } from '../../desk/read/bookkeeping.ts';
 import { createFloodLimit } from '../../desk/read/flood.ts';
 import { surveyorOf } from '../../rabbitmq/foreign/inspect.ts';
 import { CHECK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
-import { createLookout, type Outlook } from '../../rabbitmq/foreign/hazard-monitor.ts';
-import { createPass } from './batch.ts';
+import { createHazardMonitor, type Outlook } from '../../rabbitmq/foreign/hazard-monitor.ts';
+import { createBatchStore } from './batch.ts';
 import { readersOf } from '../../desk/plan/selection.ts';
 import { brokerUrlOf, queuesOf, type ReadQueue, readQueueOf, topologyOf } from '../../rabbitmq/foreign/queue.ts';
 import { connectTo, queueInlet } from '../../rabbitmq/foreign/reader.ts';
@@ -100,31 +100,31 @@ async function consumeQueue(
   const { problems, report, fails, succeeds, tryOnce } = steps;
   const stalls = createStallMonitor({ ...context, logger }, { isFailing: () => problems.size > 0 });
   const withFloodLimit = createFloodLimit(kind, context);
-  const lookout = stalls.watch(
+  const hazardMonitor = stalls.watch(
     queueName,
     withFloodLimit(
       source,
-      createLookout(read, surveyor, logger, (view) => readersOf(read, rabbitmq, view)),
+      createHazardMonitor(read, surveyor, logger, (view) => readersOf(read, rabbitmq, view)),
     ),
   );
-  const pass = stalls.watchStoring(await createPass(read, context, { steps, lane, logger }));
-  const custody = kind.sendsBack && createCustody(read, { ...context, logger }, steps);
+  const pass = stalls.watchStoring(await createBatchStore(read, context, { steps, lane, logger }));
+  const ownership = kind.sendsBack && createOwnership(read, { ...context, logger }, steps);
   let books: Books | undefined;
   const roomOfLane = async (): Promise<Room> => (await tryOnce('checking the lane', lane.room())) ?? 'closed';
   const isAllowed = async (check: Promise<boolean> | undefined): Promise<boolean> =>
     check === undefined || (await tryOnce('becoming its only reader', check)) === true;
 
   /** Resolves with true if we may read a dead-letter queue whose hazards allow it, and with false if we have to look again first. */
-  async function takeCustody(connection: BrokerConnection): Promise<boolean> {
-    if (!custody) return true;
-    if (!context.isConsuming() || !(await custody.settle(connection))) return false;
-    await unlessAborted(custody.announce(queueName), stop);
+  async function takeOwnership(connection: BrokerConnection): Promise<boolean> {
+    if (!ownership) return true;
+    if (!context.isConsuming() || !(await ownership.settle(connection))) return false;
+    await unlessAborted(ownership.announce(queueName), stop);
     const { survey, error } = surveyor.last();
-    if (survey && !(await custody.isAlone(survey))) {
+    if (survey && !(await ownership.isAlone(survey))) {
       await pause(WATCH_INTERVAL, stop);
       return false;
     }
-    if (!survey || error !== undefined || !(await custody.claim(connection, survey, [queueName]))) return true;
+    if (!survey || error !== undefined || !(await ownership.claim(connection, survey, [queueName]))) return true;
     // The next survey shows whether our claim came first.
     await unlessAborted(surveyor.read(performance.now()), stop);
     return false;
@@ -164,8 +164,8 @@ async function consumeQueue(
       works();
     };
     const isStillSafe = async () => {
-      const { obstacle, polls } = await unlessAborted(lookout.look(connection, outlook), stop);
-      return !obstacle && polls === outlook.polls && (await takeCustody(connection));
+      const { obstacle, polls } = await unlessAborted(hazardMonitor.look(connection, outlook), stop);
+      return !obstacle && polls === outlook.polls && (await takeOwnership(connection));
     };
     const keepLooking = async () => {
       for (;;) {
@@ -188,12 +188,12 @@ async function consumeQueue(
     const store = async (batch: Parameters<typeof pass>[0]) => {
       const [room] = await Promise.all([
         roomOfLane(),
-        pass(batch, { source, queueName, virtualHost: custody?.virtualHost(), books }),
+        pass(batch, { source, queueName, virtualHost: ownership?.virtualHost(), books }),
       ]);
       if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
     };
     try {
-      await lookout.read(connection, outlook, inlet.read({ signal }), store, () => enough.abort());
+      await hazardMonitor.read(connection, outlook, inlet.read({ signal }), store, () => enough.abort());
     } finally {
       enough.abort();
       release();
@@ -217,20 +217,20 @@ async function consumeQueue(
   async function session(works: () => void): Promise<void> {
     step = 'opening';
     const connection = await connectTo(queue, rabbitmq, `consumer: ${source}`);
-    books = custody?.openBooks(connection);
+    books = ownership?.openBooks(connection);
     const closing = new AbortController();
     let binding: Promise<void> | undefined;
     try {
-      if (queue.binding) await unlessAborted(lookout.checkBinding(queue.binding.exchange), stop);
+      if (queue.binding) await unlessAborted(hazardMonitor.checkBinding(queue.binding.exchange), stop);
       const replication = queue.url === undefined ? rabbitmq.replication : undefined;
       if (queue.binding) await declareTopology(connection, topologyOf(queue, connection), logger, replication);
       binding = keepBound(connection, closing.signal);
       while (!stop.aborted) {
         step = 'opening';
         // Letters can be sent back while we cannot read, and they need to know their virtual host.
-        if (context.isConsuming()) await custody?.settle(connection);
+        if (context.isConsuming()) await ownership?.settle(connection);
         // This also notices a lost connection or a deleted queue while we are not reading.
-        const outlook = await unlessAborted(lookout.look(connection), stop);
+        const outlook = await unlessAborted(hazardMonitor.look(connection), stop);
         const { obstacle } = outlook;
         isDeleted = false;
         succeeds('opening');
@@ -240,7 +240,7 @@ async function consumeQueue(
         report();
         step = 'reading';
         if (obstacle || (await roomOfLane()) !== 'open') await pause(WATCH_INTERVAL, stop);
-        else if (!(await takeCustody(connection))) await pause(CHECK_INTERVAL, stop);
+        else if (!(await takeOwnership(connection))) await pause(CHECK_INTERVAL, stop);
         else if (await isAllowed(soleReader?.mayBegin(connection))) await readWhileOpen(connection, outlook, works);
         else {
           // Clear any read error now. Another consumer has taken over, so this one may never read again.
@@ -261,8 +261,8 @@ async function consumeQueue(
   async function checkForDeletion(error: unknown): Promise<never> {
     const isMissing = replyCodeOf(error) === 404 || (queue.url !== undefined && isRefusedVirtualHost(error));
     // A name that has never worked is more likely a typo.
-    if (!isMissing || !custody) isDeleted = false;
-    else isDeleted ||= await unlessAborted(custody.hasRead(queueName), stop).catch(() => false);
+    if (!isMissing || !ownership) isDeleted = false;
+    else isDeleted ||= await unlessAborted(ownership.hasRead(queueName), stop).catch(() => false);
     throw error;
   }
 
@@ -272,6 +272,6 @@ async function consumeQueue(
       onFailure: (error) => fails(step, error),
     });
   } finally {
-    await Promise.all([lane.close(), custody?.leave()]);
+    await Promise.all([lane.close(), ownership?.leave()]);
   }
 }

@@ -41,7 +41,7 @@ export interface Outlook extends Inspection {
 }
 
 /** The plan has already compared the queues of a pattern with each other, so only a named queue needs `readersIn`. */
-export function createLookout(
+export function createHazardMonitor(
   read: ReadQueue,
   surveyor: Surveyor,
   logger: Logger,

@@ -8,7 +8,7 @@ import { readQueue } from '../management.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { setDeadline } from '../../runtime/debugger.ts';
 import { reasonOf } from '../../runtime/errors.ts';
-import type { createLookout } from './hazard-monitor.ts';
+import type { createHazardMonitor } from './hazard-monitor.ts';
 
 /** How long a reader may go without progress, in milliseconds. */
 const LIMIT = 30_000;
@@ -23,7 +23,7 @@ const EMPTY_READS = 3;
 /** A pattern skips a stalled queue for twice as long after each reconnect, up to this multiple of the limit. */
 const LONGEST_SKIP = 120;
 
-type Lookout = ReturnType<typeof createLookout>;
+type HazardMonitor = ReturnType<typeof createHazardMonitor>;
 
 interface Options {
   /** Returns true if the reader has reported an error of its own. */
@@ -151,14 +151,14 @@ export function createStallMonitor(
     return count + 1 >= EMPTY_READS && now - firstAt >= limit;
   }
 
-  /** Returns a lookout whose `look` and `read` reject if they stall. */
-  function watch(queue: string, lookout: Lookout) {
+  /** Returns a hazardMonitor whose `look` and `read` reject if they stall. */
+  function watch(queue: string, hazardMonitor: HazardMonitor) {
     let hasFailed = false;
 
-    const look: Lookout['look'] = async (connection, reader) => {
+    const look: HazardMonitor['look'] = async (connection, reader) => {
       // This look runs beside a read, which is guarded.
-      if (reader) return lookout.look(connection, reader);
-      const outlook = await guard(connection, queue, lookout.look(connection), { mayIdle: true });
+      if (reader) return hazardMonitor.look(connection, reader);
+      const outlook = await guard(connection, queue, hazardMonitor.look(connection), { mayIdle: true });
       const { obstacle, counts } = outlook;
       // A refusal right after a failed read is the rest that follows several failures. Other obstacles protect another program.
       hasFailed &&= obstacle?.verdict === 'refuse' && counts?.ready !== 0;
@@ -168,9 +168,9 @@ export function createStallMonitor(
     };
 
     /** `interrupt` ends the batches. */
-    async function read<Batch extends Parameters<Parameters<Lookout['read']>[3]>[0]>(
+    async function read<Batch extends Parameters<Parameters<HazardMonitor['read']>[3]>[0]>(
       connection: BrokerConnection,
-      way: Parameters<Lookout['read']>[1],
+      way: Parameters<HazardMonitor['read']>[1],
       batches: AsyncIterable<Batch>,
       store: (batch: Batch) => Promise<void>,
       interrupt?: () => void,
@@ -182,7 +182,7 @@ export function createStallMonitor(
         progress.checked = progress.batches;
         return hasStored || progress.isStoring;
       };
-      const reading = lookout.read(connection, way, batches, async (batch) => {
+      const reading = hazardMonitor.read(connection, way, batches, async (batch) => {
         progress.isStoring = true;
         await store(batch).finally(() => (progress.isStoring = false));
         progress.batches += 1;
@@ -200,7 +200,7 @@ export function createStallMonitor(
         throw drop(connection, queue, `it has messages, but has delivered none for ${duration}`);
     }
 
-    return { ...lookout, look, read };
+    return { ...hazardMonitor, look, read };
   }
 
   return {

@@ -16,8 +16,8 @@ import { noticesOfCopies } from '../../../plugins/desk/migrations/discarded-copi
 import { choicesIn, faultOfChoice, type KnownQueues } from '../../../desk/edit/chosen-queue.ts';
 import { applyChanges, draftOf, letterIn } from '../../../desk/edit/edit.ts';
 import { redirect } from '../../../desk/edit/redirect.ts';
-import { type KeptLetter, keptLetterOf } from '../../../desk/letter.ts';
-import { messageOfKept } from '../../../desk/frameworks/message.ts';
+import { type StoredLetter, keptLetterOf } from '../../../desk/letter.ts';
+import { messageOfLetter } from '../../../desk/frameworks/message.ts';
 import { deathOf } from '../../../desk/read/death.ts';
 import { createPlanner, type Lookups } from '../../../desk/send/route.ts';
 import { createBrokerAccess } from '../../../desk/send/broker.ts';
@@ -48,7 +48,7 @@ export const deadLettersPart: WebPart = {
     const inBroker = (queue: string) => nameInBroker(queue, kind) ?? queue;
     const surveyor = surveyorOf(env, reads.queue, rabbitmq);
     const sender = createBrokerAccess(reads.queue, rabbitmq, surveyor, responseTimeout(TIMEOUT));
-    const planFor = (letter: KeptLetter, lookups: Lookups, isCanary = false) => {
+    const planFor = (letter: StoredLetter, lookups: Lookups, isCanary = false) => {
       const deadLetterQueue = deadLetterQueueOf(reads.queue, rabbitmq, letter.queue);
       return createPlanner(lookups)(letter, { ...sendsBack, deadLetterQueue, isCanary });
     };
@@ -80,7 +80,7 @@ export const deadLettersPart: WebPart = {
         const depth = typeof found === 'object' ? found : undefined;
         // The letters themselves may fill a limited queue, so its pace is shown even if it is empty now.
         const hazards = standingHazards(plan.hazards, { ready: Infinity, consumers: depth?.consumers ?? 1 });
-        if (deathOf(messageOfKept(letter)).last === 'copied') hazards.push(MAY_HAVE_RUN);
+        if (deathOf(messageOfLetter(letter)).last === 'copied') hazards.push(MAY_HAVE_RUN);
         return { queue: shownName(queue, kind), consumers: depth?.consumers ?? null, hazards };
       } catch (error) {
         if (error instanceof Unavailable) throw error;

@@ -11,8 +11,8 @@ import {
 import { joinProperties, type SplitProperties } from '../../../rabbitmq/raw-properties.ts';
 import type { Survey } from '../../../rabbitmq/survey.ts';
 import { plainHeaders } from '../../../rabbitmq/foreign/headers.ts';
-import type { KeptLetter } from '../../letter.ts';
-import { messageOf, messageOfKept, propertiesOfKept } from '../message.ts';
+import type { StoredLetter } from '../../letter.ts';
+import { messageOf, messageOfLetter, propertiesOfLetter } from '../message.ts';
 import { deathOf } from '../../read/death.ts';
 import { bodyFor, propertiesFor } from '../../send/properties.ts';
 import { createPlanner } from '../../send/route.ts';
@@ -102,7 +102,7 @@ export function wireOf(message: Message): SplitProperties {
   return { ...Object.fromEntries(encoded), headers };
 }
 
-function keep(letter: Message, queue: string, survey: Survey): KeptLetter {
+function keep(letter: Message, queue: string, survey: Survey): StoredLetter {
   const { exchange, routingKey, body } = letter;
   const wire = wireOf(letter);
   const headers = plainHeaders(decodeTable(joinTable(wire.headers ?? []).subarray(4)));
@@ -131,9 +131,9 @@ export async function sendBack(
   if ('refusal' in plan) return plan;
   const { queue, routingKey = queue, cc } = plan.route;
   const { expiration } = kept.death;
-  const changes = { message: messageOfKept(kept), mark, cc, expiration, errorHeader: undefined, keepsCounters };
+  const changes = { message: messageOfLetter(kept), mark, cc, expiration, errorHeader: undefined, keepsCounters };
   return {
     ...{ queue, routingKey, body: bodyFor(changes) },
-    properties: propertiesFor(propertiesOfKept(kept), { ...changes, keepsUser: true }),
+    properties: propertiesFor(propertiesOfLetter(kept), { ...changes, keepsUser: true }),
   };
 }
