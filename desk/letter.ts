@@ -1,32 +1,47 @@
-// The parts of another program's dead letter that we save in the envelope in order to send it back later.
-import type { LetterHashes, Route } from './store/sent-back.ts';
-import { fieldsOf } from '../messages/body.ts';
-import { type Metadata, receivedOf } from '../messages/received.ts';
+// Describes another program's dead letter as we store it. Kind definitions import this module, so it must not import a driver.
+import type { QueueDelivery } from '../messages/from.ts';
 
-/** The envelope's `received` field. */
-export interface StoredLetter extends Metadata {
-  /** `bytes` (the body) and `rawProperties` (the AMQP properties) hold the original wire bytes, Base64-encoded. */
-  bytes: string;
-  rawProperties: string;
-  /** The ID of the virtual host from which we took it. If it is missing, see `UNRECORDED`. */
-  virtualHost?: string | undefined;
-  /** The automatic retry that this death has led to. `dueAt` is in epoch milliseconds. */
-  retry?: { cycle: number; dueAt: number } | undefined;
-  /** The queue that an operator has chosen for it. */
-  sendTo?: string | undefined;
-  /** Set if the redrive of this cycle has chosen that queue. `before` is the value that `sendTo` had until then. */
-  redirect?: { cycle: number; before?: string | undefined } | undefined;
-  death: Omit<Route, 'queue'> & {
-    queue?: string | undefined;
-    inferredQueue?: string | undefined;
-    expiration?: string | undefined;
-    hashes: LetterHashes;
-  };
+/** Hashes, formatted as UUIDs. */
+export interface LetterHashes {
+  body: string;
+  /** Undefined if the message has no ID. */
+  id: string | undefined;
+  /** Identifies one death. It stays the same if RabbitMQ redelivers the letter. */
+  death: string;
 }
 
-export function keptLetterOf(body: unknown): StoredLetter | undefined {
-  const received = receivedOf(body);
-  const { bytes, rawProperties, death } = fieldsOf(received);
-  const isComplete = typeof bytes === 'string' && typeof rawProperties === 'string' && fieldsOf(death).hashes;
-  return isComplete ? (received as StoredLetter) : undefined;
+/** Says which queue a message has died in or goes to, and how it is routed there. */
+export interface Route {
+  queue: string;
+  /** How we know the queue: from a header, from the routing key, from where the message expired, or by a guess. */
+  basis?: 'named' | 'routingKey' | 'expiry' | 'guess' | undefined;
+  exchange?: string | undefined;
+  routingKey?: string | undefined;
+  /** Further routing keys, from the header `CC`. */
+  cc?: readonly string[] | undefined;
+}
+
+/** Where a letter has last died, as far as we could tell when we read it. */
+export interface PlaceOfDeath extends Omit<Route, 'queue'> {
+  queue?: string | undefined;
+  /** Set if nothing names the queue, but the survey has left only one. */
+  inferredQueue?: string | undefined;
+  /** The property `expiration`, which RabbitMQ removes when it dead-letters a message. */
+  expiration?: string | undefined;
+}
+
+/**
+ * `queue`, `exchange` and `routingKey` say how the letter has reached its dead-letter queue. `headers` and `properties` are decoded from
+ * `rawProperties`. If a framework has wrapped the message, they describe the message inside, and the bytes are still those of the wrapper.
+ */
+export interface StoredLetter extends QueueDelivery {
+  messageId: string;
+  body: Buffer;
+  rawProperties: Buffer;
+  /** The ID of the virtual host from which we took it, or `UNRECORDED`. */
+  virtualHost: string;
+  death: PlaceOfDeath;
+  hashes: LetterHashes;
+  /** The queue that an operator has chosen for it. */
+  sendTo?: string | undefined;
 }

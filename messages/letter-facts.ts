@@ -25,10 +25,11 @@ export type NotRetried = keyof typeof WHY_NOT_RETRIED;
 export type SendOrigin = 'retry' | 'redrive' | 'return';
 
 /**
- * The states of a send, in their order. A consumer that crashes in `sending` may or may not have published the letter, so the next one
- * publishes it again. In the other states, a crash changes nothing.
+ * The states of a send, in their order. A sender that crashes in `sending` may or may not have published the letter, so the next one
+ * publishes it again. In the other states, a crash changes nothing. A letter can only be canceled while its send is `due`.
  */
 export const SEND_STATES = {
+  due: 'it waits to be sent',
   sending: 'we are publishing it',
   queued: 'it waits in its queue',
   delivered: 'its service may still be working on it',
@@ -37,7 +38,7 @@ export const SEND_STATES = {
   died_again: 'it died again',
   unknown: 'its fate is unknown',
   not_sent: 'it was not sent',
-  abandoned: 'it was canceled while we were watching it',
+  abandoned: 'it was erased while we were watching it',
   given_back: 'it was given back to its dead-letter queue',
   taken_back: 'it was given back, and we have read it again',
 } as const;

@@ -76,17 +76,24 @@ export function messageOf(metadata: Metadata, body: Buffer, known?: { data: unkn
 
 const messagesOfLetters = new WeakMap<StoredLetter, FailedMessage>();
 
+/** Returns the message that a letter has, or the one inside its wrapper. The result is cached, and so is its parsed body. */
 export function messageOfLetter(letter: StoredLetter): FailedMessage {
-  const diedIn = letter.death.queue ?? letter.death.inferredQueue;
-  const message =
-    messagesOfLetters.get(letter) ?? Object.assign(messageOf(letter, Buffer.from(letter.bytes, 'base64')), { diedIn });
+  const message = messagesOfLetters.get(letter) ?? messageOf(letter, letter.body);
+  message.diedIn = letter.death.queue ?? letter.death.inferredQueue;
   messagesOfLetters.set(letter, message);
   return message;
 }
 
+/** Takes a letter with the headers and properties of its delivery. If it is a wrapper, returns it with those of the message inside. */
+export function withMessageInside(letter: StoredLetter, message = messageOf(letter, letter.body)): StoredLetter {
+  const described = message.wrapper ? { ...letter, headers: message.headers, properties: message.properties } : letter;
+  messagesOfLetters.set(described, message);
+  return described;
+}
+
 /** The properties of a letter's message, in wire format. An operator's edits are among the letter's own headers, so those win. */
 export function propertiesOfLetter(letter: StoredLetter): SplitProperties {
-  const own = splitProperties(Buffer.from(letter.rawProperties, 'base64'));
+  const own = splitProperties(letter.rawProperties);
   const { wrapper } = messageOfLetter(letter);
   if (!wrapper) return own;
   const inner = wirePropertiesOf(wrapper);

@@ -1,5 +1,5 @@
 // Finds out why a letter died, and in which queue, from the records of the broker and of its service.
-import type { Route } from '../store/sent-back.ts';
+import type { Route } from '../letter.ts';
 import { fieldsOf } from '../../messages/body.ts';
 import { waysOutOf } from '../../rabbitmq/dead-lettering.ts';
 import { isServed } from '../../rabbitmq/hazards/hazard.ts';

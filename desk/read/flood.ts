@@ -22,7 +22,7 @@ const FLOODED = hazard(
 );
 
 /**
- * Returns a function that adds the limit to the obstacles of a source's hazardMonitor. All queues of a kind share one count, which is only
+ * Returns a function that adds the limit to the obstacles of a source's hazard monitor. All queues of a kind share one count, which is only
  * refreshed when a reader looks at its queue. A pattern does that only for a queue with letters.
  */
 export function createFloodLimit(kind: AnyKind, { pool, logger }: Pick<PartContext, 'pool' | 'logger'>) {

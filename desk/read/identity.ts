@@ -1,7 +1,7 @@
 // How we identify another program's dead letter: by hashes, and by a header that we add when we send it back.
 import { hash } from 'node:crypto';
 import type { Message } from 'amqplib';
-import type { LetterHashes } from '../store/sent-back.ts';
+import type { LetterHashes } from '../letter.ts';
 import type { Incoming } from '../../messages/incoming.ts';
 import { hashOf, idOfBytes, UUID_TEXT } from '../../messages/body.ts';
 import {

@@ -1,5 +1,5 @@
 // Infers the queue of a letter that does not name it: from its route, its framework, or the queues that feed its dead-letter queue.
-import type { Route } from '../store/sent-back.ts';
+import type { Route } from '../letter.ts';
 import { feedersOf } from '../../rabbitmq/dead-lettering.ts';
 import { isRedriveExchange, originalExchangeOf } from '../../rabbitmq/redrive-exchange.ts';
 import { matchesTopic, routeOf } from '../../rabbitmq/routing.ts';

@@ -1,6 +1,6 @@
 // Publishes letters along their plan, as their service should receive them.
 import type { NewSend } from '../store/sends.ts';
-import type { LetterHashes } from '../store/sent-back.ts';
+import type { LetterHashes } from '../letter.ts';
 import type { SendingBack } from '../../messages/from.ts';
 import { retentionOf } from '../../messages/retention.ts';
 import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';

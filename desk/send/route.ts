@@ -1,5 +1,5 @@
 // Plans a dead letter's way back to its queue, or explains why there is none. Redrives, dry runs and the desk all use it.
-import type { Route } from '../store/sent-back.ts';
+import type { Route } from '../letter.ts';
 import type { SendingBack } from '../../messages/from.ts';
 import { type Outage, outageOf, waitForDeadLetterQueue } from '../../rabbitmq/hazards/failures.ts';
 import { describeHazard, type Hazard, hazard, obstacleIn } from '../../rabbitmq/hazards/hazard.ts';

@@ -117,7 +117,11 @@ const holdingOnlyGroup = (error: unknown): unknown =>
   error instanceof Unavailable ? new Unavailable(error.service, { cause: error.cause, scope: 'group' }) : error;
 
 /** The death before a retry is the first attempt of its cycle. A redrive has none, even if its letter was once meant to be retried. */
-function originOf(standing: LetterStanding, { retry }: StoredLetter, context: HandlerContext): Due['origin'] | undefined {
+function originOf(
+  standing: LetterStanding,
+  { retry }: StoredLetter,
+  context: HandlerContext,
+): Due['origin'] | undefined {
   const { cycle, attempt, error, operation } = standing;
   if (cycle === 0) return undefined;
   if (!error) return operation === null && retry?.cycle === cycle ? 'retry' : 'redrive';

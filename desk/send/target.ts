@@ -1,5 +1,5 @@
 // Chooses the queue that a dead letter returns to, or explains why we cannot tell.
-import type { Route } from '../store/sent-back.ts';
+import type { Route } from '../letter.ts';
 import type { SendingBack } from '../../messages/from.ts';
 import { metadataOf } from '../../messages/received.ts';
 import { claimsIn } from '../../rabbitmq/claims.ts';

@@ -3,7 +3,7 @@ import type { Message } from 'amqplib';
 import { fieldsOf } from '../../messages/body.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
 import { losslessText, REPLACEMENT } from '../../messages/keys.ts';
-import { splitTable } from '../field-tables.ts';
+import { decodeTable, joinTable, splitTable } from '../field-tables.ts';
 import { rawPropertiesOf, rawRoutingKeyOf, splitProperties } from '../raw-properties.ts';
 
 /**
@@ -30,6 +30,18 @@ export function describeDelivery(delivery: Message, queue: string): Record<'show
     if (mayHaveChanged(properties[name]))
       exact.properties[name] = name === 'timestamp' ? String(bytes.readBigUInt64BE()) : losslessText(bytes);
   return { shown: { ...shown, headers: plainHeaders(rereadTable(headers, entries, String)) }, exact };
+}
+
+const NUMBERS = new Set(['deliveryMode', 'priority', 'timestamp']);
+
+/** Decodes properties in wire format, with the same result as the `shown` view of their delivery. */
+export function describeProperties(raw: Buffer): Pick<QueueDelivery, 'headers' | 'properties'> {
+  const { headers: entries = [], ...split } = splitProperties(raw);
+  const properties: Record<string, unknown> = {};
+  for (const [name, bytes] of Object.entries(split))
+    properties[name] = NUMBERS.has(name) ? Number(`0x${bytes.toString('hex')}`) : bytes.toString();
+  const table = decodeTable(joinTable(entries).subarray(4));
+  return { headers: plainHeaders(mayHaveChanged(table) ? rereadTable(table, entries, String) : table), properties };
 }
 
 function mayHaveChanged(value: unknown): boolean {

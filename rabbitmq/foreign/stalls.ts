@@ -151,7 +151,7 @@ export function createStallMonitor(
     return count + 1 >= EMPTY_READS && now - firstAt >= limit;
   }
 
-  /** Returns a hazardMonitor whose `look` and `read` reject if they stall. */
+  /** Returns a hazard monitor whose `look` and `read` reject if they stall. */
   function watch(queue: string, hazardMonitor: HazardMonitor) {
     let hasFailed = false;
 

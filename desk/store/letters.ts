@@ -1,0 +1,71 @@
+// Reads the table `letters`, which has the content of each letter.
+import { type Database, rowsOf } from '../../db/pool.ts';
+import { describeProperties } from '../../rabbitmq/foreign/headers.ts';
+import { withMessageInside } from '../frameworks/message.ts';
+import type { StoredLetter } from '../letter.ts';
+import { decodeQueue, nameOfQueue } from './queues.ts';
+
+/** The content of the column `route`. */
+type StoredRoute = Pick<StoredLetter, 'exchange' | 'routingKey' | 'death'>;
+
+export const routeBytesOf = ({ exchange, routingKey, death }: StoredRoute): Buffer =>
+  Buffer.from(JSON.stringify({ exchange, routingKey, death }));
+
+/** Selects a `LetterRow` from `letters l`. Add the condition `l.body is not null`. */
+export const LETTER_COLUMNS = `l.message_id, l.virtual_host, l.body_hash, l.id_hash, l.death_hash, l.route, l.properties, l.body,
+  ${nameOfQueue('l.read_from')} as read_from, ${nameOfQueue('l.chosen_queue')} as chosen_queue`;
+
+/** SQL for the size of `letters l` in bytes. PostgreSQL knows it without reading a large body. */
+export const LETTER_BYTES = '(octet_length(l.body) + octet_length(l.properties))';
+
+export type LetterRow = Record<'message_id' | 'virtual_host' | 'body_hash' | 'death_hash' | 'read_from', string> &
+  Record<'id_hash' | 'chosen_queue', string | null> &
+  Record<'route' | 'properties' | 'body', Buffer>;
+
+export function letterOfRow(row: LetterRow): StoredLetter {
+  const { exchange, routingKey, death } = JSON.parse(row.route.toString()) as StoredRoute;
+  const { headers, properties } = describeProperties(row.properties);
+  return withMessageInside({
+    messageId: row.message_id,
+    queue: decodeQueue(row.read_from),
+    exchange,
+    routingKey,
+    headers,
+    properties,
+    body: row.body,
+    rawProperties: row.properties,
+    virtualHost: row.virtual_host,
+    death,
+    hashes: { body: row.body_hash, id: row.id_hash ?? undefined, death: row.death_hash },
+    sendTo: row.chosen_queue === null ? undefined : decodeQueue(row.chosen_queue),
+  });
+}
+
+/** A batch has at most this many letters and bytes, or else a single letter. */
+export const BATCH = { letters: 500, bytes: 4 * 1024 * 1024 };
+
+const NEXT_BATCH = `
+  select ${LETTER_COLUMNS}, sized.place::int, sized.total::int
+    from (select i.*, count(*) over () as total, sum(size) over (order by place) as bytes, row_number() over (order by place) as nth
+            from unnest($1::uuid[]) with ordinality as i (message_id, place)
+           cross join lateral (select ${LETTER_BYTES} as size from ingestion.letters l where message_id = i.message_id and body is not null limit 1) s) sized
+    join ingestion.letters l using (message_id)
+   where (bytes <= ${BATCH.bytes} or nth = 1) and l.body is not null order by place`;
+
+/** Yields the letters in the order of their IDs, one bounded batch at a time. It leaves out those whose content is gone. */
+export async function* readLetters(database: Database, messageIds: readonly string[]): AsyncGenerator<StoredLetter[]> {
+  for (let start = 0; start < messageIds.length;) {
+    const ids = messageIds.slice(start, start + BATCH.letters);
+    const rows = await rowsOf<LetterRow & Record<'place' | 'total', number>>(database, NEXT_BATCH, [ids]);
+    const last = rows.at(-1);
+    start += last && rows.length < last.total ? last.place : ids.length;
+    if (last) yield rows.map(letterOfRow);
+  }
+}
+
+/** Resolves with undefined if the message is not a letter, or if its content is gone. */
+export async function readLetter(database: Database, messageId: string): Promise<StoredLetter | undefined> {
+  const text = `select ${LETTER_COLUMNS} from ingestion.letters l where message_id = $1 and body is not null`;
+  const [row] = await rowsOf<LetterRow>(database, text, [messageId]);
+  return row && letterOfRow(row);
+}
