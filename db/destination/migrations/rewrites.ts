@@ -5,12 +5,14 @@ import { noteRun, type Step } from '../../migrate.ts';
 import { regroupCauses } from './0110_causes.ts';
 import { listSavedSteps } from './0111_saved_steps.ts';
 import { referToAwaited } from './0112_awaited_results.ts';
+import { moveLetters } from './0116_letters.ts';
 
 const SCHEMA = 'ingestion';
 const REWRITES = {
   '0110_causes': regroupCauses,
   '0111_saved_steps': listSavedSteps,
   '0112_awaited_results': referToAwaited,
+  '0116_letters': moveLetters,
 };
 
 /** Returns a step for each of them that is not in `run`. */
