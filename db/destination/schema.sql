@@ -223,6 +223,19 @@ CREATE TABLE ingestion.letter_attempts (
 );
 CREATE INDEX letter_attempts_by_hash ON ingestion.letter_attempts USING btree (message_hash);
 
+CREATE TABLE ingestion.letter_deaths (
+  message_id uuid NOT NULL, died_at timestamp with time zone NOT NULL,
+  read_at timestamp with time zone NOT NULL DEFAULT now(), cycle integer NOT NULL, died_of text NOT NULL,
+  error text NOT NULL, stack text,
+  CONSTRAINT letter_deaths_pkey PRIMARY KEY (message_id, cycle)
+);
+
+CREATE TABLE ingestion.letter_edits (
+  message_id uuid NOT NULL, operation uuid NOT NULL, chosen_queue integer, properties bytea NOT NULL,
+  body bytea NOT NULL,
+  CONSTRAINT letter_edits_pkey PRIMARY KEY (message_id, operation)
+);
+
 CREATE TABLE ingestion.letter_progress (
   reader uuid NOT NULL, at bigint, reported bigint,
   CONSTRAINT letter_progress_pkey PRIMARY KEY (reader)
@@ -241,19 +254,29 @@ CREATE TABLE ingestion.letter_receipts (
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=1000);
 
 CREATE TABLE ingestion.letter_sends (
-  message_id uuid NOT NULL, operation uuid, delivery_hash uuid,
-  started_at timestamp with time zone NOT NULL DEFAULT now(), sent_at timestamp with time zone,
-  delivered_at timestamp with time zone, expires_at timestamp with time zone, watch_until timestamp with time zone,
-  ended_at timestamp with time zone, retry_due_at timestamp with time zone, cycle integer NOT NULL,
-  attempt integer NOT NULL, canary_detour integer, seems_republished boolean, origin text NOT NULL,
-  state text COLLATE "C" NOT NULL, kind text COLLATE "C" NOT NULL, queue text COLLATE "C" NOT NULL,
-  dead_letter_queue text COLLATE "C" NOT NULL, why text,
+  message_id uuid NOT NULL, operation uuid, delivery_hash uuid, due_at timestamp with time zone,
+  started_at timestamp with time zone, sent_at timestamp with time zone, delivered_at timestamp with time zone,
+  expires_at timestamp with time zone, watch_until timestamp with time zone, ended_at timestamp with time zone,
+  cycle integer NOT NULL, queue integer NOT NULL, dead_letter_queue integer, canary_detour integer,
+  repeats smallint NOT NULL DEFAULT 0, seems_republished boolean, origin text COLLATE "C" NOT NULL,
+  state text COLLATE "C" NOT NULL, route bytea, why text,
   CONSTRAINT letter_sends_pkey PRIMARY KEY (message_id, cycle, origin)
 );
+CREATE INDEX letter_sends_due ON ingestion.letter_sends USING btree (COALESCE(operation, '00000000-0000-0000-0000-000000000000'::uuid), queue, ( CASE WHEN (operation IS NULL) THEN cycle ELSE 0 END), due_at) WHERE ((state = ANY (ARRAY['due'::text, 'sending'::text])) AND (origin <> 'return'::text));
 CREATE INDEX letter_sends_failed ON ingestion.letter_sends USING btree (operation) WHERE (state = ANY (ARRAY['not_sent'::text, 'unknown'::text]));
 CREATE INDEX letter_sends_given_back ON ingestion.letter_sends USING btree (delivery_hash) WHERE (state = 'given_back'::text);
-CREATE INDEX letter_sends_of_retries ON ingestion.letter_sends USING btree (kind, queue, COALESCE(delivered_at, started_at)) WHERE (origin = 'retry'::text);
-CREATE INDEX letter_sends_open ON ingestion.letter_sends USING btree (kind, dead_letter_queue, queue, state, COALESCE(watch_until, delivered_at, sent_at)) WHERE (state = ANY (ARRAY['queued'::text, 'delivered'::text, 'watching'::text]));
+CREATE INDEX letter_sends_of_retries ON ingestion.letter_sends USING btree (queue, COALESCE(delivered_at, started_at)) WHERE ((origin = 'retry'::text) AND (started_at IS NOT NULL));
+CREATE INDEX letter_sends_open ON ingestion.letter_sends USING btree (queue, COALESCE(dead_letter_queue, 0), state, COALESCE(watch_until, delivered_at, sent_at)) WHERE (state = ANY (ARRAY['queued'::text, 'delivered'::text, 'watching'::text]));
+CREATE INDEX letter_sends_repeated ON ingestion.letter_sends USING btree (message_id) WHERE (repeats > 0);
+
+CREATE TABLE ingestion.letters (
+  message_id uuid NOT NULL, virtual_host uuid NOT NULL, body_hash uuid NOT NULL, id_hash uuid, death_hash uuid NOT NULL,
+  read_from integer NOT NULL, returns_to integer NOT NULL, chosen_queue integer, route bytea, properties bytea,
+  body bytea,
+  CONSTRAINT letters_pkey PRIMARY KEY (message_id)
+);
+CREATE INDEX letters_by_body ON ingestion.letters USING btree (body_hash);
+CREATE INDEX letters_by_id ON ingestion.letters USING btree (id_hash) WHERE (id_hash IS NOT NULL);
 
 CREATE TABLE ingestion.line (
   message_id uuid NOT NULL, lane text COLLATE "C" NOT NULL, group_key text COLLATE "C" NOT NULL,
@@ -352,6 +375,7 @@ CREATE TABLE ingestion.operations (
   until timestamp with time zone NOT NULL DEFAULT clock_timestamp(), total integer NOT NULL,
   taken integer NOT NULL DEFAULT 0, after_died_at timestamp with time zone, after_message_id uuid,
   kinds text[] NOT NULL DEFAULT '{}'::text[], again boolean NOT NULL DEFAULT false, waits_for_queue text, to_queue text,
+  next_send_at timestamp with time zone,
   CONSTRAINT operations_pkey PRIMARY KEY (id),
   CONSTRAINT operations_act_check CHECK ((act = ANY (ARRAY['redrive'::text, 'edit'::text, 'discard'::text, 'restore'::text, 'rebuild'::text]))),
   CONSTRAINT operations_max_dead_share_check CHECK (((max_dead_share >= (0)::double precision) AND (max_dead_share <= (1)::double precision))),
@@ -402,6 +426,14 @@ CREATE TABLE ingestion.queue_readers (
   source text NOT NULL, reader uuid NOT NULL, until timestamp with time zone NOT NULL,
   CONSTRAINT queue_readers_pkey PRIMARY KEY (source)
 );
+
+CREATE TABLE ingestion.queues (
+  id integer NOT NULL GENERATED ALWAYS AS IDENTITY, kind text COLLATE "C" NOT NULL, name text COLLATE "C" NOT NULL,
+  up_at timestamp with time zone, read_until timestamp with time zone, delivered bigint, fetched bigint,
+  retries_wait_for text, retries_wait_since timestamp with time zone,
+  CONSTRAINT queues_pkey PRIMARY KEY (id),
+  CONSTRAINT queues_kind_name_key UNIQUE (kind, name)
+) WITH (fillfactor=50);
 
 CREATE TABLE ingestion.rabbitmq_prefix (
   only_row boolean NOT NULL DEFAULT true, prefix text NOT NULL,
@@ -464,16 +496,6 @@ CREATE TABLE ingestion.sends (
 );
 ALTER TABLE ingestion.sends SET UNLOGGED;
 CREATE CONSTRAINT TRIGGER accept_sent AFTER INSERT ON ingestion.sends DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION ingestion.accept_sent();
-
-CREATE TABLE ingestion.sent_letters (
-  message_id uuid NOT NULL, cycle integer NOT NULL, body_hash uuid NOT NULL, id_hash uuid, death_hash uuid NOT NULL,
-  route bytea NOT NULL, queue_hash uuid, retried_at timestamp with time zone, came_back boolean, repeated integer[],
-  CONSTRAINT sent_letters_pkey PRIMARY KEY (message_id)
-);
-CREATE INDEX sent_letters_by_body ON ingestion.sent_letters USING btree (body_hash, queue_hash) WHERE (queue_hash IS NOT NULL);
-CREATE INDEX sent_letters_by_id ON ingestion.sent_letters USING btree (id_hash, body_hash) WHERE (id_hash IS NOT NULL);
-CREATE INDEX sent_letters_by_queue ON ingestion.sent_letters USING btree (queue_hash, retried_at) WHERE (retried_at IS NOT NULL);
-CREATE INDEX sent_letters_repeated ON ingestion.sent_letters USING btree (message_id) WHERE (repeated IS NOT NULL);
 
 CREATE TABLE ingestion.spot_checks (
   source text NOT NULL, history text NOT NULL, missing_version bigint NOT NULL, doubted_at timestamp with time zone,
@@ -562,12 +584,6 @@ CREATE TABLE ingestion.waits (
   CONSTRAINT waits_pkey PRIMARY KEY (id)
 ) WITH (autovacuum_vacuum_threshold=0);
 CREATE INDEX waits_by_waiter ON ingestion.waits USING btree (waiter);
-
-CREATE TABLE ingestion.watermarks (
-  kind text NOT NULL, queue text NOT NULL, up_at timestamp with time zone NOT NULL,
-  read_until timestamp with time zone NOT NULL, delivered bigint, fetched bigint,
-  CONSTRAINT watermarks_pkey PRIMARY KEY (kind, queue)
-);
 
 CREATE TABLE ingestion.letter_origins (
   kind text NOT NULL, virtual_host uuid NOT NULL, replaces uuid[] NOT NULL, used_at timestamp with time zone,
