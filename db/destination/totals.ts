@@ -89,8 +89,8 @@ export const readReceivedBalance = (pool: Pool, sources: readonly string[]): Pro
     text: `
       select source, r.received, r.duplicates, r.ignored,
              ${topTypesOf('select e.* from ingestion.received_totals s, jsonb_each_text(s.ignored_types) e where s.source = r.source')} as "ignoredTypes",
-             (select count(*)::float8 from ingestion.sent_letters s, unnest(s.repeated)
-               where s.repeated is not null and (select source from ingestion.messages where message_id = s.message_id) = r.source) as repeated,
+             (select coalesce(sum(s.repeats), 0)::float8 from ingestion.letter_sends s
+               where s.repeats > 0 and s.origin <> 'return' and (select source from ingestion.messages where message_id = s.message_id) = r.source) as repeated,
              (select count(*)::float8 from ${DEAD_OF_UNKNOWN_FATE} where m.source = r.source) as "unknownFates",
              coalesce(sum(t.messages) filter (where t.state = 'waiting'), 0)::float8 as waiting,
              coalesce(sum(t.messages) filter (where t.state = 'stored'), 0)::float8 as stored,

@@ -1,7 +1,7 @@
 // Finds a service that may still need an exchange for sending back. Many services publish their retries or replies to the exchange of a
 // delivery, or to a name that they derive from it, and their channel closes if that is missing.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readTimeSinceDelivery } from '../../db/destination/dead-letters/fates.ts';
+import { readTimeSinceDelivery } from '../store/last-delivery.ts';
 import type { Pool } from '../../db/pool.ts';
 import { readQueue } from '../../rabbitmq/management.ts';
 import { isRedriveExchange } from '../../rabbitmq/redrive-exchange.ts';

@@ -2,7 +2,7 @@
 import type { ForeignDeath } from '../../messages/foreign-death.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { fateOf } from '../../db/destination/dead-letters/fates.ts';
-import { IS_GIVEN_BACK } from './sent-back.ts';
+import { IS_GIVEN_BACK, IS_SET_ASIDE } from '../../db/destination/dead-letters/letters-sql.ts';
 
 export interface DeadInQueue extends ForeignDeath {
   letters: number;
@@ -36,10 +36,7 @@ export async function countDeadBySource(pool: Pool): Promise<Map<string, DeadFro
 const inPhases = (...phases: string[]) => `kind collate "C" = any ($1::text[]) and died_in is not null
   and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = any ('{${phases.join()}}')`;
 
-/** SQL condition on a discarded letter in `messages m`. We have discarded it ourselves, because its framework retries a copy. */
-export const IS_SET_ASIDE = `m.not_retried = 'framework_has_copy' and m.operation is null and m.freed_at is null and m.erased_cycle is null`;
-
-/** Counts those letters if we have not seen a later attempt of their message. */
+/** Counts the letters that we have set aside, unless we have seen a later attempt of their message. */
 export const countDiscardedCopies = (pool: Pool, kinds: readonly string[]) =>
   rowsOf<{ queue: string; letters: number }>(
     pool,
@@ -93,7 +90,9 @@ export interface RetryingLetter {
 export const readRetrying = (pool: Pool, kinds: readonly string[], queue: string, limit: number) =>
   rowsOf<RetryingLetter>(
     pool,
-    `select message_id as "messageId", title, cycle as deaths, case when error_kind is not null then due_at end as "dueAt"
-       from ingestion.messages where ${IS_RETRYING} and died_in = $2 order by due_at limit $3`,
+    `select message_id as "messageId", title, cycle as deaths,
+            (select s.due_at from ingestion.letter_sends s
+              where s.message_id = m.message_id and s.cycle = m.cycle and s.origin = 'retry' and s.state = 'due') as "dueAt"
+       from (select * from ingestion.messages where ${IS_RETRYING} and died_in = $2 order by due_at limit $3) m order by m.due_at`,
     [kinds, queue, limit],
   );

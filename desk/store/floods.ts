@@ -20,7 +20,8 @@ export async function readFloods(pool: Pool, kinds: readonly string[]): Promise<
       rowMode: 'array',
       text: `select source, count(*)::float8 from ingestion.messages
               where source = any ($2) and state in ('dead', 'waiting') and message_id in (
-                select message_id from ingestion.letter_sends where kind = any ($1) and state in ('queued', 'delivered', 'watching'))
+                select message_id from ingestion.letter_sends where state in ('queued', 'delivered', 'watching')
+                   and queue = any (array(select id from ingestion.queues where kind = any ($1))))
               group by source`,
       values: [kinds, held.map(([source]) => source)],
     }),

@@ -41,11 +41,3 @@ export function listQueuesWithLetters(database: Database): Promise<QueueOfKind[]
      ) table queues`,
   );
 }
-
-/** Returns a subquery with the columns of the totals, for the dead letters of some queues. `queues` is SQL for their shown names. */
-export const totalsOfQueues = (queues: string): string => `
-  (select g.cause_key, one.kind, 'dead' as state, one.reason, g.messages
-     from (select died_in, source, cause_key, count(*) as messages, max(died_at) as last from ingestion.messages
-            where died_at is not null and died_in = any (${queues}) and state = 'dead' group by 1, 2, 3) g
-    cross join lateral (select kind, reason from ingestion.messages
-                         where died_in = g.died_in and died_at = g.last and source = g.source and cause_key = g.cause_key limit 1) one)`;

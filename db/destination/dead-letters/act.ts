@@ -7,7 +7,8 @@ import { rewriteBodies } from '../messages/bodies.ts';
 import { change, changedAmong } from '../messages/change.ts';
 import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { assignGroup, discard, edit, redrive, rename, restore, sendAgain } from '../messages/transitions.ts';
-import { lettersOf, resetSending } from '../../../desk/store/sent-back.ts';
+import { resetSending } from '../../../desk/store/sent-back.ts';
+import { lettersOf } from './letters-sql.ts';
 import type { Operation } from './operations.ts';
 import { conditionOfSelection } from './selection.ts';
 

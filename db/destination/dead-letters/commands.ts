@@ -4,7 +4,7 @@ import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../..
 import { askedFilter } from './dead-letters.ts';
 import { type Action, type Operation, readOperation, TAKES } from './operations.ts';
 import { conditionOfSelection, type Selection } from './selection.ts';
-import { IS_GIVEN_BACK, lettersOf } from '../../../desk/store/sent-back.ts';
+import { IS_GIVEN_BACK, lettersOf } from './letters-sql.ts';
 import { tableOf } from '../sinks/table.ts';
 import { writeAudit } from '../access/users.ts';
 

@@ -1,8 +1,7 @@
 // Reads what became of our sends of other programs' letters, for the desk and the status.
 import type { NotRetried, SendOrigin, SendState } from '../../../messages/letter-facts.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
-import { encodeQueue } from '../../../desk/store/sends.ts';
-import { IS_GIVEN_BACK } from '../../../desk/store/sent-back.ts';
+import { IS_GIVEN_BACK } from './letters-sql.ts';
 
 /** A send that ends in one of these states returns its letter to the desk, although the letter has not died again. */
 export const FATES = ['not_sent', 'unknown'] as const satisfies SendState[];
@@ -62,17 +61,6 @@ export async function readSends(pool: Pool, messageId: string): Promise<KnownSen
     queue: decodeURIComponent(send.queue),
     deadLetterQueue: decodeURIComponent(send.deadLetterQueue),
   }));
-}
-
-/** Resolves with the milliseconds since one of these queues last delivered a letter of ours. It reads all sends of the kinds. */
-export async function readTimeSinceDelivery(pool: Pool, kinds: readonly string[], queues: readonly string[]) {
-  const [row] = await rowsOf<{ age: number | null }>(
-    pool,
-    `select date_part('epoch', now() - max(coalesce(delivered_at, sent_at))) * 1000 as age from ingestion.letter_sends
-      where kind = any ($1::text[]) and queue = any ($2::text[])`,
-    [kinds, queues.map((queue) => encodeQueue(queue))],
-  );
-  return row?.age ?? Infinity;
 }
 
 export interface UnknownFates {

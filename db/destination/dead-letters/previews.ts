@@ -5,7 +5,7 @@ import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts
 import type { Command } from './commands.ts';
 import { countUnknownAmong } from './fates.ts';
 import { conditionOfSelection, type Counted, leavesOutUnknownFates } from './selection.ts';
-import { lettersOf } from '../../../desk/store/sent-back.ts';
+import { lettersOf } from './letters-sql.ts';
 
 export interface Preview {
   id: string;

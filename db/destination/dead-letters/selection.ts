@@ -2,7 +2,7 @@
 import { conditionOf, type DeadLetterFilter, type LetterCondition } from './dead-letters.ts';
 import { HAS_UNKNOWN_FATE } from './fates.ts';
 import { type Action, TAKES } from './operations.ts';
-import { IS_GIVEN_BACK } from '../../../desk/store/sent-back.ts';
+import { IS_GIVEN_BACK } from './letters-sql.ts';
 
 /** A letter must match every part that is set. */
 export interface Selection {

@@ -53,13 +53,13 @@ begin
   if m.state is distinct from 'waiting' or m.version is not null or strpos(current_setting('ingestion.settling', true), id::text) > 0 then
     return;
   end if;
-  if ingestion.is_sent_letter(m) then return; end if;
+  if m.died_in is not null and not ingestion.cancel_send(m) then return; end if;
   select * into e from ingestion.line where message_id = id;
-  may_run := m.due_at < clock_timestamp() + interval '5 s';
+  may_run := m.died_in is null and m.due_at < clock_timestamp() + interval '5 s';
   has_started := ((e.job_cycle, e.job_attempt) = (m.cycle, m.attempt)) is true or exists (
     select from ingestion.running where message_id = id and (cycle, attempt) = (m.cycle, m.attempt) and until > clock_timestamp());
   -- Only the release of a lease proves that the last attempt is in the attempt log.
-  if m.attempt > 0 and not has_started and (m.lane is null or e.lease is not null or e.redelivered) then
+  if m.attempt > 0 and m.died_in is null and not has_started and (m.lane is null or e.lease is not null or e.redelivered) then
     insert into ingestion.unrecorded values (id, m.cycle, m.attempt, m.changed_at, m.due_at, m.error_kind, m.error_message) on conflict do nothing;
   end if;
   perform ingestion.mark_canceled(m, actor, case when has_started then 'aborted by ' else 'canceled by ' end || actor,

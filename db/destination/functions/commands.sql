@@ -1,17 +1,6 @@
 -- Cancels and expedites waiting messages. Call these functions outside a transaction, so that a stalled client cannot keep the
 -- lock of a lane. `of_issued` is when a publisher was called, in microseconds since 1970 by its own clock. It is null for operators.
 
--- Whether a message is another program's letter that we have sent back in its current cycle. It still waits while we watch it, but a cancel
--- could not stop it. The sender locks the message to record a send before it publishes, so the answer holds while the caller has that lock.
--- A send may be listed only in `sent_letters`.
-create or replace function ingestion.is_sent_letter(m ingestion.messages) returns boolean language plpgsql as $$
-begin
-  if m.state not in ('waiting', 'stored') or m.cycle = 0 then return false; end if;
-  return exists (select from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle and origin <> 'return')
-      or exists (select from ingestion.sent_letters where message_id = m.message_id and cycle = m.cycle);
-end
-$$;
-
 -- Returns 'canceled', 'too_late' or 'unknown'. The caller has recorded the attempt at `seen_cycle` and `seen_attempt`.
 create or replace function ingestion.cancel_message(
   id uuid, seen_cycle integer, seen_attempt integer, actor text, of_issued bigint, new_title text, cause uuid
@@ -26,8 +15,8 @@ declare
 begin
   if result is not null then return result; end if;
   select * into m from ingestion.messages where message_id = id for update;
-  if ingestion.is_sent_letter(m) then
-    may_run := true;
+  if m.state = 'waiting' and m.died_in is not null then
+    may_run := not ingestion.cancel_send(m);
   elsif m.state = 'waiting' and m.lane is not null then
     -- A consumer reads a message only after it has the lease, and none is granted until this transaction has ended. After a lease has
     -- expired, its handler may still be running.
@@ -67,7 +56,7 @@ begin
   select * into m from ingestion.messages
    where message_id = id and state = 'waiting' and version is null
      and (cycle, attempt) = (select job_cycle, job_attempt from ingestion.line where message_id = id) for update;
-  if not found or ingestion.is_sent_letter(m) then return false; end if;
+  if not found then return false; end if;
   perform ingestion.mark_canceled(m, actor, error_text, cause, coalesce(m.title, m.kind), true);
   return true;
 end
@@ -111,8 +100,10 @@ begin
   if m.state = 'waiting' and m.group_key <> '' then
     has_effect := ingestion.wake_group(ingestion.lock_any_lane(m.lane), m.group_key collate "default");
   end if;
+  if m.died_in is not null then
+    has_effect := ingestion.hasten_sends(array[id], array[now()]);
   -- A retry outside the scheduler joins it, which turns its ticket into a wake-up. It stays outside if that ticket may be about to start it.
-  if m.due_at > clock_timestamp() + (case when m.lane is null then interval '5 s' else '0' end)
+  elsif m.due_at > clock_timestamp() + (case when m.lane is null then interval '5 s' else '0' end)
      and (m.lane is not null or (m.cycle, m.attempt) = (seen_cycle, seen_attempt)) then
     -- Without the lock, a poll could ignore the new entry because the message is leased, and release that lease with the old due time.
     perform ingestion.lock_any_lane(coalesce(m.lane, own_lane));
@@ -133,7 +124,7 @@ begin
     perform ingestion.note_command(id, 'made_due', (extract(epoch from now()) * 1000000)::bigint);
   end if;
 
-  result := case when m.state is null then 'unknown' when m.state = 'waiting' then 'due' else 'too_late' end;
+  result := case when m.state is null then 'unknown' when m.state = 'waiting' and not ingestion.is_sent_letter(m) then 'due' else 'too_late' end;
   update ingestion.commands set outcome = result where message_id = id and action = 'run_now' and issued = of_issued;
   return result;
 end
@@ -157,12 +148,13 @@ declare
   moved uuid[];
 begin
   perform from ingestion.messages where message_id = any (ids) order by message_id for update;
+  perform ingestion.hasten_sends(ids, array(select first_at + (nth - 1) * spacing from generate_series(1, cardinality(ids)) nth));
   perform ingestion.lock_any_lane(name) from (
-    select distinct coalesce(lane, own_lane) as name from ingestion.messages where message_id = any (ids) order by 1) l;
+    select distinct coalesce(lane, own_lane) as name from ingestion.messages where message_id = any (ids) and died_in is null order by 1) l;
   with changed as (
     update ingestion.messages m set due_at = i.at, lane = coalesce(lane, own_lane), group_key = coalesce(group_key, '')
       from (select *, first_at + (nth - 1) * spacing as at from unnest(ids, cycles, attempts) with ordinality as u (id, cycle, attempt, nth)) i
-     where m.message_id = i.id and (m.cycle, m.attempt) = (i.cycle, i.attempt) and m.error_kind is not null
+     where m.message_id = i.id and (m.cycle, m.attempt) = (i.cycle, i.attempt) and m.error_kind is not null and m.died_in is null
        and coalesce(m.due_at, '-infinity') > greatest(i.at, clock_timestamp() + case when m.lane is null then interval '5 s' else '0' end)
     returning i.id, i.nth
   )

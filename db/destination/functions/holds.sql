@@ -9,8 +9,6 @@ create or replace function ingestion.hold_groups(
 begin
   with asked as (
     select e.group_key as key, array_agg(e.lease) as numbers, max(services[nth]) as service,
-           -- Another program's letter waits for a queue, which is cheap to ask, and an operator may be waiting for its redrive.
-           min(case when m.died_in is null then 30 else 8 end) as longest_interval,
            -- An operator may have made the retry due since its attempt was settled.
            max(case when m.attempt > 0 and m.due_at <= moment then 0 else delays[nth] end) as delay
       from ingestion.find_leases(c.lane, ids, leases) e left join lateral (select * from ingestion.messages where message_id = e.id limit 1) m on true
@@ -27,7 +25,7 @@ begin
          greatest(held_until, moment + delay * interval '1 ms',
                   -- As in a lane that is held, the intervals between probes double from 1 s on.
                   case when service is not null and not was_running
-                       then moment + least(2 ^ least(failures, 5), longest_interval) * interval '1 s' end),
+                       then moment + least(2 ^ least(failures, 5), 30) * interval '1 s' end),
          case when was_running then coalesce(service, held_for) else service end, failures
     from counted
   on conflict (lane, key, stamp) do update

@@ -4,7 +4,7 @@ import type { DeadLetterReason } from '../../../messages/message.ts';
 import { type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
 import { countByQueue, type LetterGroup } from '../dead-letters/dead-letters.ts';
 import { HAS_FATE } from '../dead-letters/fates.ts';
-import { totalsOfQueues } from '../../../desk/store/queue-counts.ts';
+import { totalsOfQueues } from '../dead-letters/letters-sql.ts';
 import { TOTALS_NOW } from '../totals.ts';
 
 /** A channel is deleted once it has been missing from every web process's config for this long. */

@@ -3,7 +3,7 @@ import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { KEYED_PREFIX } from '../../../messages/outgoing.ts';
 import { type PoolClient, rowsOf } from '../../pool.ts';
 import { IS_EDITED } from '../dead-letters/dead-letters.ts';
-import { IS_SET_ASIDE } from '../../../desk/store/counts-by-queue.ts';
+import { IS_SET_ASIDE } from '../dead-letters/letters-sql.ts';
 import { RELINK_FOLLOW_UPS } from '../erasure/lineage.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { HORIZON } from './horizons.ts';
@@ -59,7 +59,15 @@ const blankEdits = (acts: string) => `
     update ingestion.operations set body = null where id = any (array(select distinct operation from ${acts})) and body is not null
   )`;
 
-const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters', 'letter_sends', 'letter_attempts'].map(
+const WITH_MESSAGE = [
+  'commands',
+  'follow_ups',
+  'letters',
+  'letter_edits',
+  'letter_deaths',
+  'letter_sends',
+  'letter_attempts',
+].map(
   (table) =>
     `its_${table} as (delete from ingestion.${table} where message_id = any (array(select message_id from gone)))`,
 );

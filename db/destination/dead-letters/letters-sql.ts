@@ -1,0 +1,35 @@
+// SQL for the rows of `messages` that are the letters of other programs. Only these rows have `died_in`.
+import { causeKey } from '../../../messages/cause.ts';
+
+/** SQL condition on `messages m`. A letter that we have given back is discarded, and its `freed_at` tells it from the others. */
+export const IS_GIVEN_BACK = `(m.state = 'discarded' and m.freed_at is not null)`;
+
+/** SQL condition on a discarded letter in `messages m`. We have discarded it ourselves, because its framework retries a copy. */
+export const IS_SET_ASIDE = `m.not_retried = 'framework_has_copy' and m.operation is null and m.freed_at is null and m.erased_cycle is null`;
+
+const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it again';
+
+/**
+ * Selects the letters that were sent back and still have their content, so they can be sent again. Their state is `stored`, but we present
+ * them as dead, so that the filters of dead letters work on them.
+ */
+const SENT_BACK = `(
+  select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, m.changed_at, m.first_seen_at, m.died_in,
+         'attempts_exhausted' as reason,
+         'transient' as error_kind, '${ASKED_AGAIN}' as error_message,
+         '${causeKey('attempts_exhausted', 'transient', ASKED_AGAIN)}'::uuid as cause_key
+    from ingestion.messages m join ingestion.letters l using (message_id) where m.state = 'stored' and l.body is not null)`;
+
+/** Returns the table or subquery to select dead letters from. */
+export const lettersOf = ({ again }: { again?: boolean }): string => (again ? SENT_BACK : 'ingestion.messages');
+
+/**
+ * Returns a subquery with the columns of the totals, for the dead letters of some queues. `queues` is SQL for their shown names. The index
+ * `messages_dead_by_queue` lacks the kind, so this counts in the index, and takes the kind from one letter of each group.
+ */
+export const totalsOfQueues = (queues: string): string => `
+  (select g.cause_key, one.kind, 'dead' as state, one.reason, g.messages
+     from (select died_in, source, cause_key, count(*) as messages, max(died_at) as last from ingestion.messages
+            where died_at is not null and died_in = any (${queues}) and state = 'dead' group by 1, 2, 3) g
+    cross join lateral (select kind, reason from ingestion.messages
+                         where died_in = g.died_in and died_at = g.last and source = g.source and cause_key = g.cause_key limit 1) one)`;

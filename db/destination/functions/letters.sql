@@ -1,0 +1,31 @@
+-- How the commands for waiting messages apply to the letter of another program. It has no ticket and no place in the scheduler, but a row
+-- in `letter_sends`. The sender locks only that row, so each function that changes a send relies on the send's own state.
+
+-- Whether a message is a letter whose send has started in its current cycle. It still waits while we watch it, but no command can stop it.
+create or replace function ingestion.is_sent_letter(m ingestion.messages) returns boolean language plpgsql as $$
+begin
+  if m.died_in is null or m.state not in ('waiting', 'stored') then return false; end if;
+  return exists (select from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle and origin <> 'return' and state <> 'due');
+end
+$$;
+
+-- Deletes the send of a waiting letter, which the caller has locked. Returns false if the sender has already claimed it.
+create or replace function ingestion.cancel_send(m ingestion.messages) returns boolean language plpgsql as $$
+begin
+  delete from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle and origin <> 'return' and state = 'due';
+  return found or not ingestion.is_sent_letter(m);
+end
+$$;
+
+-- Brings the sends of waiting letters forward to the given times. The caller has locked the letters. Returns whether any send has moved.
+create or replace function ingestion.hasten_sends(ids uuid[], times timestamptz[]) returns boolean language plpgsql as $$
+begin
+  with moved as (
+    update ingestion.letter_sends s set due_at = i.at from unnest(ids, times) as i (id, at)
+     where s.message_id = any (ids) and s.message_id = i.id and s.origin <> 'return' and s.state = 'due' and s.due_at > greatest(i.at, now())
+    returning s.message_id, s.due_at
+  )
+  update ingestion.messages m set due_at = moved.due_at from moved where m.message_id = any (ids) and m.message_id = moved.message_id;
+  return found;
+end
+$$;
