@@ -18,7 +18,8 @@ import { createLogger } from '../../runtime/logger.ts';
 import { shellWord } from '../../runtime/shell.ts';
 import { brokerIn, homeOf, type Look, withDatabase, withSurvey } from '../plan/look.ts';
 import { sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
-import { findKindsWithLetters, heldLetters } from './held.ts';
+import { findKindsWithLetters, listHeldIds } from '../store/returns.ts';
+import { heldLetters } from './held.ts';
 import type { StoredLetter } from '../letter.ts';
 import { listTakenQueues, releaseClaims, removeExchanges } from './leaving.ts';
 import { belongsTo, describePlace, isAt, isHomeOfUnrecorded, placeOf, replaceCommandFor } from '../plan/origin.ts';
@@ -27,7 +28,7 @@ import { requireNoConsumer, returnLetters } from './returns.ts';
 
 /** `refusal` says why the letters of this queue stay with us, and `warning` how the queue may lose them later. */
 export interface Return {
-  /** As we show it. */
+  /** The queue's name as output shows it, such as `billing.dlq@staging`. */
   queue: string;
   letters: number;
   refusal?: string | undefined;
@@ -133,8 +134,7 @@ async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, optio
       const checks = new Map<string, OriginCheck>();
       for (const kind of visit.kinds) checks.set(kind, await originCheckFor(pool, kind, connection));
       const refusalOf = (kind: string, letter: StoredLetter) =>
-        checks.get(kind)?.(letter) ??
-        whyWouldExpire(survey.queues.get(letter.queue ?? ''), letter.properties?.expiration);
+        checks.get(kind)?.(letter) ?? whyWouldExpire(survey.queues.get(letter.queue), letter.properties?.expiration);
       visit.planned = await planReturns(pool, visit, options, refusalOf);
       // A queue can be given back without letters, so that we stop expecting to read it.
       const { queue } = options;
@@ -202,17 +202,16 @@ async function planReturns(
   refusalOf: (kind: string, letter: StoredLetter) => string | undefined,
 ): Promise<Planned[]> {
   const planned = new Map<string, Planned>();
-  for await (const batch of heldLetters(pool, kinds))
-    for (const { row, letter } of batch) {
-      const { kind } = row;
-      const { queue: name = row.source } = letter;
+  for await (const batch of heldLetters(pool, await listHeldIds(pool, kinds)))
+    for (const { kind, letter } of batch) {
+      const { queue: name } = letter;
       const place = splitKindName(kind);
       if (!isWanted(name, place?.virtualHost ?? virtualHost, options)) continue;
       const [queue, refusal] = [shownName(name, place), refusalOf(kind, letter)];
       const key = JSON.stringify([queue, refusal]);
       const own = planned.get(key) ?? { kind, name, queue, refusal, letters: 0, ids: [], bytes: 0 };
-      own.letters = own.ids.push(row.messageId);
-      own.bytes += Buffer.byteLength(letter.bytes, 'base64') + Buffer.byteLength(letter.rawProperties, 'base64');
+      own.letters = own.ids.push(letter.messageId);
+      own.bytes += letter.body.length + letter.rawProperties.length;
       planned.set(key, own);
     }
   return [...planned.values()];

@@ -1,15 +1,17 @@
 // A one-time import of a queue into the destination. Deliveries are acknowledged only after they are stored, so it is safe to interrupt.
 import { userInfo } from 'node:os';
 import type { Message } from 'amqplib';
+import { createDeskBroker } from '../../../apis/web/transport/broker.ts';
 import { locateLanes } from '../../../db/destination/configs.ts';
 import { noteOwnReading } from '../../../desk/store/seen-queues.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { createDestinationPool } from '../../../db/destination/pool.ts';
+import { registerPrefix } from '../../../db/destination/prefix.ts';
 import { prepareDestination } from '../../../db/destination/prepare.ts';
 import { writeAudit } from '../../../db/destination/access/users.ts';
 import { type ReceivedMessage, receivedMessageOf, type Incoming } from '../../../messages/incoming.ts';
 import { fieldsOf, idOfBytes, parsedOfKept } from '../../../messages/body.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
+import { hasBroker, type Kinds } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import type { Arrived } from '../../../messages/message.ts';
 import { receivedOf } from '../../../messages/received.ts';
@@ -17,6 +19,7 @@ import type { BrokerConnection } from '../../../rabbitmq/connection.ts';
 import { isDrained } from '../../../rabbitmq/confirmed-counts.ts';
 import { describeHazard } from '../../../rabbitmq/hazards/hazard.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';
+import { ticketsNow } from '../../../rabbitmq/tickets.ts';
 import { follow, pause } from '../../../runtime/abort.ts';
 import { ConfigurationError, readConfiguration } from '../../../runtime/configuration.ts';
 import { createLogger } from '../../../runtime/logger.ts';
@@ -30,7 +33,6 @@ import { messageOf } from '../../../desk/frameworks/message.ts';
 import { deathOf } from '../../../desk/read/death.ts';
 import { deadOf } from '../../../desk/read/identity.ts';
 import { withQueue } from './open.ts';
-import { openOutlet } from './outlet.ts';
 import type { ImportOptions, ImportReport } from '../../desk/options.ts';
 import { holderOf, settleOrigin } from '../../../desk/plan/origin.ts';
 import { createBookkeeping } from '../../../desk/read/bookkeeping.ts';
@@ -61,16 +63,15 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
       await pool.end();
       throw error;
     });
-    const outlet = await openOutlet(env, { kinds, lanes, lane: lanes.of(kind.name), pool, rabbitmq, logger });
-    const storing: StoreOptions = {
-      ...{ kind, kinds, lanes, source, queueName: queue, pool, record: outlet.record },
-      retry: (step) => step(),
-    };
+    // This only connects for the first ticket, and letters need none.
+    const ownBroker = createDeskBroker(rabbitmq, lanes, logger);
+    const lane = lanes.of(kind.name);
+    const storing: StoreOptions = { kind, kinds, lanes, source, queueName: queue, pool, retry: (step) => step() };
     const report: ImportReport = { source, found, taken: 0, received: 0, duplicates: 0, ignored: 0, deadAgain: 0 };
     const audit = (action: string, detail: object) =>
       writeAudit(pool, { actor: actorOf(), action, detail: { queue, kind: kind.name, as, source, ...detail } });
     try {
-      await outlet.prepare();
+      if (hasBroker(kinds)) await registerPrefix(pool, { prefix: rabbitmq.prefix, previous: '' });
       if (found === 0) return report;
       await noteOwnReading(pool, [hashOfQueue(opened.foreign, queue)], OWN_READING_LASTS);
       if (kind.sendsBack) {
@@ -82,7 +83,7 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
       // Log the start, too, so that a killed import still leaves an audit entry.
       await audit('import', { found });
       await readUntil(connection, { ...inspection, queue }, found, signal, async (deliveries, confirm) => {
-        const { due, ...counts } = await store(deliveries, storing, options);
+        const { due = [], ...counts } = await store(deliveries, storing, options);
         await confirm();
         storing.books?.receipts.noteAcknowledgment();
         for (const name of ['received', 'ignored', 'deadAgain'] as const) report[name] += counts[name] ?? 0;
@@ -90,14 +91,15 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
         report.duplicates = report.taken - report.received - report.ignored - report.deadAgain;
         options.onProgress?.(report);
         // If this fails, the sweeper publishes the tickets.
-        await outlet.announce(due);
+        if (due.length > 0)
+          await ownBroker.publishAll(ticketsNow(due.map((id) => ({ id, cycle: 0, attempt: 0, lane }))));
       });
       const { received, duplicates, ignored, deadAgain } = report;
       await audit('import_ended', { received, duplicates, ignored, dead_again: deadAgain });
       return report;
     } finally {
       await storing.books?.close();
-      await Promise.all([outlet.close(), pool.end()]);
+      await Promise.all([ownBroker.close(), pool.end()]);
     }
   });
 }
@@ -160,7 +162,7 @@ async function store(
   deliveries: readonly Message[],
   options: StoreOptions,
   { as, errorHeader }: ImportOptions,
-): Promise<Partial<ImportReport> & { due: string[] }> {
+): Promise<Partial<ImportReport> & { due?: string[] }> {
   const { kind, pool } = options;
   if (kind.sendsBack) return storeLetters(deliveries, options);
   const incoming = deliveries.map((delivery): Incoming => {
