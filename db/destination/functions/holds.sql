@@ -23,7 +23,7 @@ begin
   insert into ingestion.groups (lane, key, stamp, spans, held_since, held_until, held_for, failed_probes)
   select c.lane, key, coalesce(stamp, moment), '{}', coalesce(held_since, moment),
          greatest(held_until, moment + delay * interval '1 ms',
-                  -- As in a lane that is held, the intervals between probes double from 1 s on.
+                  -- As in a lane that is held, the intervals between probes double from 1 s to 30 s.
                   case when service is not null and not was_running
                        then moment + least(2 ^ least(failures, 5), 30) * interval '1 s' end),
          case when was_running then coalesce(service, held_for) else service end, failures
