@@ -20,7 +20,6 @@ import { timeIn } from './later.ts';
 import { SCHEDULE_SOURCE } from './outgoing.ts';
 import { groupOf, hasTiming, placementOfRun, textOfKey, timingOf } from './placement.ts';
 import type { Content, Dead, Deletion, Message } from './message.ts';
-import { withDecodedBody } from './fields/body.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { attemptsOf } from './retries.ts';
 import { titleOfRow } from './source-table.ts';
@@ -53,11 +52,7 @@ export type Read = typeof readContent;
 export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersion = false): Content {
   const content = readFields(name, parsed, kinds, isVersion);
   if ('kind' in content && content.kind.hide)
-    content.mask = maskOf(
-      content.kind.hide,
-      withDecodedBody(content.kind, parsed),
-      'message' in content && content.message,
-    );
+    content.mask = maskOf(content.kind.hide, parsed, 'message' in content && content.message);
   else if ('metadata' in content && hasCredentials(parsed)) content.mask = maskOf([], parsed);
   return content;
 }
@@ -190,7 +185,7 @@ export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined 
   const content = contentOf(message, kinds);
   if ('kind' in content) return content.mask;
   const body = message.asciiBody ?? message.body();
-  return maskOfBody(kind.hide, body && withDecodedBody(kind, parsedOfKept(message.messageId, body)));
+  return maskOfBody(kind.hide, body && parsedOfKept(message.messageId, body));
 }
 
 /**

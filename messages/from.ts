@@ -116,6 +116,8 @@ export type ReturnTo = string | ((letter: Metadata & { diedIn: string | undefine
 export interface SendingBack {
   errorHeader?: string;
   returnTo?: ReturnTo;
+  decode?: FromOptions<unknown>['decode'];
+  links?: Readonly<Record<string, string>>;
   /** For how many milliseconds we watch a message that we sent back, in case it fails again. */
   watch: number;
 }

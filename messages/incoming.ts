@@ -12,7 +12,6 @@ import {
 } from './body.ts';
 import { contentOf, titleOf } from './content.ts';
 import { LONGEST_STACK, storableError, storableText, textOf } from './failure.ts';
-import { withDecodedBody } from './fields/body.ts';
 import { foreignDeathOf } from './foreign-death.ts';
 import { maskOfReceived } from './fields/mask.ts';
 import { maskFailure } from './hide.ts';
@@ -181,8 +180,7 @@ function jsonOf(payload: Payload): { json?: string; error?: string } {
 function storableDeath(dead: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
   const { reason, error: given, title, at, foreign } = dead;
   const { kind, payload, metadata } = incoming;
-  const received = kind.hide && kind.sendsBack ? { ...metadata, bytes: incoming.bytes.toString('base64') } : metadata;
-  const body = withDecodedBody(kind, { data: 'data' in payload ? payload.data : undefined, received });
+  const body = { data: 'data' in payload ? payload.data : undefined, received: metadata };
   const mask = maskOfReceived(kind, body);
   const error = mask ? maskFailure(given, mask) : given;
   const titled = title === undefined ? kind : { ...kind, title: () => title };

@@ -1,4 +1,3 @@
-import type { ShowingLetters } from './fields/body.ts';
 import type { TObject } from 'typebox';
 import type { RecordedContent } from './attempt-record.ts';
 import type { Copying } from './copying.ts';
@@ -117,7 +116,7 @@ export interface KindOptions extends PassedOptions {
   /** Mistakes in the kind's definition that do not prevent a start. They appear among the warnings of the config. */
   warnings?: readonly string[];
   /** @internal Set if the kind holds another program's dead letters. A redrive sends them back unchanged. */
-  sendsBack?: SendingBack & ShowingLetters & { retries?: RetryRules };
+  sendsBack?: SendingBack & { retries?: RetryRules };
   /** @internal Returns the kind for this one's letters in another virtual host. See `virtual-hosts.ts`. */
   inVirtualHost?: (virtualHost: string) => AnyKind;
   /** @internal Set on a kind from `inVirtualHost`. */

@@ -1,7 +1,6 @@
 // Links from a letter to other tools, such as the logs of its service.
-import { fieldsOf } from '../../messages/body.ts';
-import { receivedOf } from '../../messages/received.ts';
 import type { View } from '../../messages/fields/view.ts';
+import type { StoredLetter } from '../letter.ts';
 
 const PLACEHOLDERS = ['traceId', 'messageId', 'correlationId', 'queue', 'time'] as const;
 type Values = Record<(typeof PLACEHOLDERS)[number], string | undefined>;
@@ -44,10 +43,10 @@ const encode = (value: string): string =>
 /** Leaves out a link if the letter lacks one of its values, or if that is hidden. */
 export function linksOf(
   templates: Readonly<Record<string, string>>,
-  { properties, headers, envelope }: View,
+  { properties: stored }: StoredLetter,
+  { properties, headers }: View,
   death: { queue: string | undefined; at: Date | undefined },
 ): { name: string; url: string }[] {
-  const stored = fieldsOf(receivedOf(envelope)?.properties);
   const unlessMasked = (shown: unknown, original: unknown) =>
     typeof shown === 'string' && shown === original ? shown : undefined;
   const values: Values = {

@@ -1,12 +1,12 @@
-// A stored message as readers see it. The desk, searches, filters, links and the explanation all use this view, so none can find more.
+// A job as readers see it. Pages, searches, filters and the explanation all use this view, so none of them can reveal more than another.
 import { fieldsOf, parsedOfKept } from '../body.ts';
 import { hasCredentials, hideCredentials } from '../credentials.ts';
 import { type Hide, hideInBody } from '../hide.ts';
 import { inheritLongNumbers, parseAsWritten, writeJson } from '../json.ts';
 import type { Kinds } from '../message-kind.ts';
-import { fullTypeOf, receivedOf } from '../received.ts';
+import { fullTypeOf, type Metadata, receivedOf } from '../received.ts';
 import { hideOf } from '../table-patterns.ts';
-import { type LetterBody, withBody } from './body.ts';
+import type { LetterBody } from './body.ts';
 
 export interface Named {
   messageId: string;
@@ -19,8 +19,6 @@ export interface View {
   headers: Record<string, unknown>;
   body: LetterBody;
   hide: Hide;
-  /** The parsed envelope, which still has its hidden values. */
-  envelope: unknown;
 }
 
 const ENVELOPE = new Set([
@@ -38,19 +36,15 @@ export function viewOf(kinds: Kinds, { messageId, kind }: Named, stored: Buffer,
   const parsed = parsedOfKept(messageId, stored, parse);
   const envelope = parsed ?? stored.toString();
   const hide = hideOf(kinds, kind, fieldsOf(envelope).origin);
-  const sendsBack = kinds.get(kind)?.sendsBack;
-  const foreign = sendsBack?.bodyOf(envelope, parse);
-  const isMasked = hide !== undefined || hasCredentials(envelope);
-  const decoded = isMasked && foreign ? withBody(envelope, foreign) : envelope;
-  const shown = hide ? hideInBody(hide, decoded) : isMasked ? hideCredentials(decoded) : envelope;
-  const read = foreign ?? unparsedBodyOf(parsed, stored);
-  const own = (): LetterBody => ({ format: 'json', json: dataIn(shown), bytes: stored.length });
+  const shown = hide ? hideInBody(hide, envelope) : hasCredentials(envelope) ? hideCredentials(envelope) : envelope;
+  const received = receivedOf(shown);
+  const unparsed = unparsedBodyOf(parsed, stored);
+  const body: LetterBody = unparsed ?? { format: 'json', json: dataIn(shown), bytes: stored.length };
   return {
-    properties: propertiesOf(shown, sendsBack?.exchangeOf),
-    headers: fieldsOf(receivedOf(shown)?.headers),
-    body: !read ? own() : hide ? withoutHidden(read, shown) : isMasked ? asShown(read, shown) : read,
+    properties: received ? propertiesOf(received) : {},
+    headers: fieldsOf(received?.headers),
+    body: unparsed && hide ? { format: 'hidden', bytes: unparsed.bytes } : body,
     hide: hide ?? [],
-    envelope,
   };
 }
 
@@ -61,20 +55,6 @@ function unparsedBodyOf(parsed: unknown, stored: Buffer): LetterBody | undefined
   const payload = typeof received?.bytes === 'string' ? received.bytes : '';
   const bytes = received ? Buffer.from(payload, 'base64') : stored;
   return { format: 'text', text: bytes.toString(), bytes: bytes.length };
-}
-
-function asShown(body: LetterBody, shown: unknown): LetterBody {
-  if (body.format === 'json') return { ...body, json: dataIn(shown) };
-  const { text } = fieldsOf(receivedOf(shown));
-  return 'text' in body && typeof text === 'string' ? { ...body, text } : body;
-}
-
-function withoutHidden(body: LetterBody, shown: unknown): LetterBody {
-  // The error of a decoder may quote the body.
-  const decodeError = body.decodeError === undefined ? undefined : 'decode failed';
-  const { bytes, compression } = body;
-  if (body.format === 'json') return { ...body, json: dataIn(shown), decodeError };
-  return { format: 'text' in body ? 'hidden' : body.format, bytes, compression, decodeError };
 }
 
 /** Removes the envelope. */
@@ -105,19 +85,13 @@ const PROPERTIES = Object.entries({
 
 export const PROPERTY_FIELDS = ['key', 'exchange', 'type', ...PROPERTIES.map(([, field]) => field)];
 
-function propertiesOf(shown: unknown, exchangeOf = (name: string) => name): View['properties'] {
-  const received = receivedOf(shown);
-  if (!received) return {};
-  // A dead letter records the route on which it first arrived, and the expiration that the broker has removed.
-  const death = fieldsOf(fieldsOf(received).death);
+export function propertiesOf(received: Metadata): View['properties'] {
   const given = fieldsOf(received.properties);
-  const exchange = death.exchange ?? received.exchange;
   const properties: View['properties'] = {
-    key: death.routingKey ?? received.routingKey,
-    exchange: typeof exchange === 'string' ? exchangeOf(exchange) : undefined,
+    key: received.routingKey,
+    exchange: typeof received.exchange === 'string' ? received.exchange : undefined,
     type: fullTypeOf(received),
   };
   for (const [name, field] of PROPERTIES) properties[field] = given[name];
-  properties.expiration ??= death.expiration;
   return properties;
 }

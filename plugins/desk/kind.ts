@@ -7,12 +7,10 @@ import type { Plugin } from '../../messages/plugin.ts';
 import { metadataOf, receivedOf } from '../../messages/received.ts';
 import { mostAttemptsIn, retryRulesOf } from '../../messages/retry-rules.ts';
 import { kindNameIn, shownName } from '../../messages/virtual-hosts.ts';
-import { originalExchangeOf } from '../../rabbitmq/redrive-exchange.ts';
 import { parseDuration } from '../../runtime/configuration.ts';
 import { withoutUndefined } from '../../runtime/options.ts';
 import { queuesPlugin } from '../queues/plugin.ts';
 import { type ForeignQueue, foreignQueueOf, sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
-import { bodyOf, changedFieldsOf } from '../../desk/fields/body.ts';
 import { faultOf, isText } from './faults.ts';
 import { firstAnswer, frameworksOf } from '../../desk/frameworks/all.ts';
 import { type StoredLetter, keptLetterOf } from '../../desk/letter.ts';
@@ -98,13 +96,8 @@ function kindOf(
       watcher: async () => (await import('../../desk/watch/watcher.ts')).watcherOf,
     },
     sendsBack: {
-      ...withoutUndefined({ errorHeader, returnTo, retries }),
+      ...withoutUndefined({ errorHeader, returnTo, retries, decode: options.decode, links: options.links }),
       watch: parseDuration(watch),
-      bodyOf: (envelope, parse) => bodyOf(envelope, options.decode, parse),
-      changedFieldsOf: (envelope) => changedFieldsOf(envelope, errorHeader),
-      exchangeOf: originalExchangeOf,
-      hasDecoder: options.decode !== undefined,
-      links: { ...options.links },
     },
     read(body) {
       if (keptLetterOf(body)) return body;

@@ -5,7 +5,6 @@ import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { fieldsOf, limitOfKept, MAX_BODY_BYTES, parsedOf, parsedOfKept } from '../../../messages/body.ts';
 import { hasCredentials, hideCredentials } from '../../../messages/credentials.ts';
-import { withDecodedBody } from '../../../messages/fields/body.ts';
 import { hideInBody } from '../../../messages/hide.ts';
 import { inheritLongNumbers, writeJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -141,7 +140,7 @@ export function withoutHidden(kinds: Kinds, { messageId, kind }: Named, body: Bu
   if (!mayHide(kinds, kind) && !body.includes(RECEIVED)) return body;
   const parsed = parsedOfKept(messageId, body);
   const hide = hideOf(kinds, kind, fieldsOf(parsed).origin);
-  if (hide) return Buffer.from(writeJson(hideInBody(hide, withDecodedBody(kinds.get(kind), parsed))));
+  if (hide) return Buffer.from(writeJson(hideInBody(hide, parsed)));
   // The history has only the start of a large body, in which we cannot find the credentials.
   if (parsed === undefined && body.length === MAX_SHOWN_BYTES && body.includes(RECEIVED))
     return body.subarray(0, body.indexOf(RECEIVED));
