@@ -236,6 +236,12 @@ CREATE TABLE ingestion.letter_edits (
   CONSTRAINT letter_edits_pkey PRIMARY KEY (message_id, operation)
 );
 
+CREATE TABLE ingestion.letter_fields (
+  message_id uuid NOT NULL, configured_at timestamp with time zone NOT NULL, version integer NOT NULL,
+  has_paths boolean NOT NULL, is_complete boolean NOT NULL, lines text COLLATE pg_catalog."C",
+  CONSTRAINT letter_fields_pkey PRIMARY KEY (message_id)
+);
+
 CREATE TABLE ingestion.letter_progress (
   reader uuid NOT NULL, at bigint, reported bigint,
   CONSTRAINT letter_progress_pkey PRIMARY KEY (reader)

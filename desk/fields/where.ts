@@ -49,7 +49,7 @@ export function numberOf(value: FieldValue): number | bigint | undefined {
 }
 
 /** A time without an offset is in UTC. */
-function timeOf(value: FieldValue): number | undefined {
+export function timeOf(value: FieldValue): number | undefined {
   if (typeof value !== 'string' || !TIME.test(value)) return undefined;
   const time = Date.parse(/^.{10}[T ][\d:.]+$/.test(value) ? `${value.replace(' ', 'T')}Z` : value);
   return Number.isNaN(time) ? undefined : time;

@@ -7,27 +7,30 @@ import { isForeign, type Kinds } from '../message-kind.ts';
 import { type Named, type View, viewOf } from './view.ts';
 
 /** RabbitMQ and we add these headers to each letter. Their counts, times and IDs would match numbers by accident. */
-const BOOKKEEPING = /^x-(death$|(first|last)-death-|(delivery|acquired)-count$|ingestion-letter$)/;
+const BOOKKEEPING = /^header\.x-(death(\.|$)|(first|last)-death-|(delivery|acquired)-count$|ingestion-letter$)/;
 
-function valuesIn(value: unknown, depth = 0): string {
-  if (depth > DEEPEST_NESTING) return '';
-  if (typeof value === 'string') return `${value}\n${valuesIn(jsonIn(value), depth + 1)}`;
-  if (typeof value === 'boolean') return String(value);
-  const fields = fieldsOf(value);
-  return Object.keys(fields)
-    .map((name) => (typeof fields[name] === 'number' ? spellingOf(fields, name) : valuesIn(fields[name], depth + 1)))
-    .join('\n');
+/** A search also leaves out the delivery mode, which is the same for nearly all messages. */
+export const isSearched = (field: string): boolean => field !== 'delivery_mode' && !BOOKKEEPING.test(field);
+
+/** Lists the texts in which a search looks for its words. They include the values of JSON that is encoded in a string. */
+export function searchedTextsOf({ properties, headers, body }: View): string[] {
+  const texts: string[] = [];
+  function visit(holder: object, name: string, depth: number): void {
+    const value = fieldsOf(holder)[name];
+    if (typeof value === 'number') texts.push(spellingOf(holder, name));
+    else if (typeof value === 'string' || typeof value === 'boolean') texts.push(String(value));
+    const inner = typeof value === 'string' ? jsonIn(value) : value;
+    if (typeof inner === 'object' && inner !== null && depth < DEEPEST_NESTING)
+      for (const key of Object.keys(inner)) visit(inner, key, depth + 1);
+  }
+  if (body.format === 'json') visit(body.json, 'data', 0);
+  else if ('text' in body) texts.push(...new Set([body.text, unescaped(body.text)]));
+  for (const name of Object.keys(headers)) if (isSearched(`header.${name}`)) visit(headers, name, 0);
+  for (const name of Object.keys(properties)) if (isSearched(name)) visit(properties, name, 0);
+  return texts;
 }
 
-function textOf({ properties, headers, body }: View): string {
-  const own = Object.entries(headers).flatMap(([name, value]) => (BOOKKEEPING.test(name) ? [] : [value]));
-  const content =
-    body.format === 'json' ? valuesIn(body.json) : 'text' in body ? `${body.text}\n${unescaped(body.text)}` : '';
-  // Nearly every letter has the same delivery mode.
-  return `${content}\n${valuesIn([own, { ...properties, delivery_mode: undefined }])}`;
-}
-
-const folded = (text: string): string => text.toLowerCase().replaceAll('ς', 'σ');
+export const folded = (text: string): string => text.toLowerCase().replaceAll('ς', 'σ');
 
 export interface Wanted {
   words: readonly string[];
@@ -66,7 +69,7 @@ export function matchOf(
   if (error && isIn(error)) return 'error';
   if (!hasData || !body) return undefined;
   const view = viewOf(kinds, message, body, /\d/.test(words.join()) ? parseAsWritten : parseJson);
-  if (isIn(textOf(view))) return 'data';
+  if (isIn(searchedTextsOf(view).join('\n'))) return 'data';
   // The database has ruled out other messages by their stored text, so counting one would reveal what its hidden body contains.
   if (!isForeign(kinds, message.kind)) return undefined;
   return view.body.format === 'json' || 'text' in view.body ? undefined : 'unread';

@@ -62,6 +62,21 @@ create table ingestion.letter_edits (
 );
 call ingestion.copy_grants('ingestion.letter_edits');
 
+-- Has the fields of each letter that has its content, for filters and searches. The rows are derived, and we rebuild those that are missing.
+create table ingestion.letter_fields (
+  message_id    uuid primary key,
+  -- When the process that wrote the row was started. A process leaves the rows of younger ones alone, because they have the newer config.
+  configured_at timestamptz not null,
+  -- A hash of our format, and of the kind's `hide` and `decode`. A row with another version is never used.
+  version       integer not null,
+  -- Whether `lines` has the paths of the body, and whether it has all values that a reader can see.
+  has_paths     boolean not null,
+  is_complete   boolean not null,
+  -- The `path=value` lines in ASCII, without hidden values. `desk/fields/lines.ts` describes them. Null if even the headers are too large.
+  lines         text collate "C"
+);
+call ingestion.copy_grants('ingestion.letter_fields');
+
 -- Has a row for each death of a letter. `cycle` is that of the send which has led to it, or 0 for the first death.
 create table ingestion.letter_deaths (
   message_id uuid not null,
