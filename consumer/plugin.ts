@@ -1,6 +1,5 @@
 import type { Registry } from 'prom-client';
 import type { Pool } from '../db/pool.ts';
-import type { AttemptRecord } from '../messages/attempt-record.ts';
 import type { Attempt } from '../messages/message.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { ConsumerSetup } from './configuration.ts';
@@ -28,8 +27,6 @@ export interface PartContext extends Pick<ConsumerSetup, 'configuration' | 'kind
   onProblem: (owner: object, problem: string | undefined) => void;
   /** Notifies the listeners of outcomes that the plugin has committed without a handler. */
   onSettled: (attempts: readonly Attempt[]) => void;
-  /** Writes to the attempt log directly, and rejects if that is unavailable. */
-  writeRecords: (records: readonly AttemptRecord[]) => Promise<void>;
   /** Aborted at shutdown. In-flight work may continue until `cutOff` is aborted. */
   stop: AbortSignal;
   cutOff: AbortSignal;

@@ -37,7 +37,6 @@ import { createTasks } from '../runtime/tasks.ts';
 import { openTracing } from '../runtime/tracing.ts';
 import { createActivity } from './observers/activity.ts';
 import { setUpConsumer } from './configuration.ts';
-import { writeRecords } from './observers/records.ts';
 import { warnOfMisplaced } from './scheduler/rules.ts';
 import { createEvents } from './observers/events.ts';
 import { createAttemptsLog } from './observers/log.ts';
@@ -217,7 +216,6 @@ export function consumerService(
       run({
         ...{ ...setup, pool, logger, registry, stop: stop.signal, cutOff: cutOff.signal },
         onSettled: events.settled,
-        writeRecords: (records) => writeRecords({ attemptLog, logger, metrics }, records),
         isConsuming: () => laneState.outage === undefined,
         onProblem: (owner, problem) => void partProblems.set(owner, problem),
         onState: (problem) => {

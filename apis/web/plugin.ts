@@ -3,6 +3,7 @@ import type { Pool } from '../../db/pool.ts';
 import type { AttemptRecord } from '../../messages/attempt-record.ts';
 import type { AnyKind, Kinds, Query } from '../../messages/message-kind.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
+import type { QueueNotice, QueueReport } from '../../rabbitmq/foreign/report.ts';
 import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import type { ApiDescription } from '../http/documentation.ts';
@@ -75,20 +76,8 @@ export type RedriveChecker = (
   { refusal: string; candidates?: string[] } | { queue: string; consumers: number | null; hazards: Hazard[] }
 >;
 
-export interface QueueReport {
-  state: 'readable' | 'missing' | 'unreachable' | 'unsupported';
-  backlog: number | null;
-  hazards?: Hazard[];
-  /** Set if a pattern has matched the queue, which is then a separate source. */
-  match?: { name: string; source: string };
-}
-
 /** Rejects if the broker is unavailable. */
 export type QueueInspector = (env: NodeJS.ProcessEnv, pool: Pool) => Promise<QueueReport[]>;
-
-/** A finding about a queue that a pattern matches. The texts are sentences without a period. */
-export type QueueNotice =
-  { is: 'note'; text: string } | { is: 'never died'; queue: string; messages: number; remedy: string };
 
 /** The broker's view of a queue. The counts are null without the management API. */
 export interface QueueFacts {

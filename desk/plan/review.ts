@@ -1,5 +1,4 @@
 // Shows a web process what the patterns of a kind take and leave. It stores nothing, so it also relies on what the consumers have seen.
-import type { QueueNotice, QueueReport } from '../../apis/web/plugin.ts';
 import { learnVirtualHosts } from '../store/origins.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
@@ -20,7 +19,7 @@ import { shellWord } from '../../runtime/shell.ts';
 import { managementOfQueue, surveyorOf } from '../../rabbitmq/foreign/inspect.ts';
 import { kindIn, type Place, type ReadQueue, readQueueOf, sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
 import { connectTo } from '../../rabbitmq/foreign/reader.ts';
-import { reportOf, viewOf } from '../../rabbitmq/foreign/report.ts';
+import { type QueueNotice, type QueueReport, reportOf, viewOf } from '../../rabbitmq/foreign/report.ts';
 import type { Match } from './matches.ts';
 import { createObserver } from './observer.ts';
 import { matchesOfKind, selectionOf } from './selection.ts';

@@ -1,13 +1,11 @@
 // Stops reading a dead-letter queue while we hold too many of its letters, so that a flood cannot fill the database.
-import type { PartContext } from '../../consumer/plugin.ts';
+import type { DeskContext } from '../context.ts';
 import { readFloods } from '../store/floods.ts';
 import { MAX_HELD_LETTERS } from '../../messages/foreign-death.ts';
 import { type AnyKind, namesOf } from '../../messages/message-kind.ts';
 import { describeHazard, hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { inTime, shareReading } from '../../runtime/abort.ts';
-import type { createHazardMonitor } from '../../rabbitmq/foreign/hazard-monitor.ts';
-
-type HazardMonitor = ReturnType<typeof createHazardMonitor>;
+import type { HazardMonitor } from '../../rabbitmq/foreign/hazard-monitor.ts';
 
 /** How long we reuse a count, in milliseconds. A slow one lasts for `SLOWDOWN` times its duration. */
 const INTERVAL = { shortest: 1_000, longest: 30_000 };
@@ -25,7 +23,7 @@ const FLOODED = hazard(
  * Returns a function that adds the limit to the obstacles of a source's hazard monitor. All queues of a kind share one count, which is only
  * refreshed when a reader looks at its queue. A pattern does that only for a queue with letters.
  */
-export function createFloodLimit(kind: AnyKind, { pool, logger }: Pick<PartContext, 'pool' | 'logger'>) {
+export function createFloodLimit(kind: AnyKind, { pool, logger }: Pick<DeskContext, 'pool' | 'logger'>) {
   let floods = new Map<string, number>();
   async function count(): Promise<void> {
     // The reader reports an outage of the database itself.
@@ -44,7 +42,6 @@ export function createFloodLimit(kind: AnyKind, { pool, logger }: Pick<PartConte
   let first: Promise<unknown> | undefined;
 
   return (source: string, hazardMonitor: HazardMonitor): HazardMonitor => {
-    if (!kind.sendsBack) return hazardMonitor;
     const look: HazardMonitor['look'] = async (connection, reader) => {
       // Later counts run in the background, so that a slow one delays no queue.
       const counting = refresh();

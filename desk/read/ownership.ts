@@ -1,5 +1,5 @@
 // Before a consumer reads dead-letter queues, it makes sure that its letters belong to this virtual host, and that it owns the queues.
-import type { PartContext } from '../../consumer/plugin.ts';
+import type { DeskContext } from '../context.ts';
 import { IN_USE_FOR, leaveOrigin, touchOrigin, type VirtualHost } from '../store/origins.ts';
 import { noteOwnReading, readSeenQueues } from '../store/seen-queues.ts';
 import { readReceivingSources } from '../../db/destination/totals.ts';
@@ -25,7 +25,7 @@ const LEAVE_TIMEOUT = 1_000;
 const REFUSAL_INTERVAL = 2_000;
 const RECLAIM_INTERVAL = 60_000;
 
-export function createOwnership(read: ReadQueue, { configuration, pool, logger, stop }: PartContext, steps: Steps) {
+export function createOwnership(read: ReadQueue, { configuration, pool, logger, stop }: DeskContext, steps: Steps) {
   const { kind, queue, isSelected } = read;
   const desk = deskOf(configuration.rabbitmq);
   const names = namesOf(kind);

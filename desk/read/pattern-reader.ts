@@ -1,6 +1,6 @@
 // Reads all dead-letter queues that match the patterns of a kind. One connection visits them in turn, so a queue costs neither a connection
 // nor a subscription, and a message that breaks the connection returns no other queue's messages.
-import type { PartContext } from '../../consumer/plugin.ts';
+import type { DeskContext } from '../context.ts';
 import { claimsIn } from '../../rabbitmq/claims.ts';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { describeHazard } from '../../rabbitmq/hazards/hazard.ts';
@@ -12,18 +12,18 @@ import { createOwnership } from './ownership.ts';
 import type { Books } from './bookkeeping.ts';
 import { createFloodLimit } from './flood.ts';
 import { slowdownFor, surveyorOf } from '../../rabbitmq/foreign/inspect.ts';
-import type { LaneAccess } from '../../plugins/queues/lane-access.ts';
+import type { PauseCheck } from './pause.ts';
 import { createHazardMonitor } from '../../rabbitmq/foreign/hazard-monitor.ts';
-import { createBatchStore } from '../../plugins/queues/batch.ts';
+import { createBatchStore } from './batch.ts';
 import { candidatesIn, unmatchedIn } from '../plan/candidates.ts';
 import { matchesNothing, needsManagement } from '../plan/matches.ts';
 import { createPlanner } from '../plan/planner.ts';
-import { type ReadQueue, sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
+import { sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
 import { connectTo, queueInlet } from '../../rabbitmq/foreign/reader.ts';
 import { createRoundRobin } from './round-robin.ts';
 import { createStallMonitor } from '../../rabbitmq/foreign/stalls.ts';
 import { createSteps } from '../../rabbitmq/foreign/steps.ts';
-import type { Tallies } from '../../rabbitmq/foreign/tally.ts';
+import type { TalliedQueue } from '../../rabbitmq/foreign/tally.ts';
 
 /** The pause between two rounds if no queue had letters, and the longest visit. In milliseconds. */
 const REST = 250;
@@ -33,27 +33,27 @@ const LONGEST_VISIT = 500;
 const LATELY = 60_000;
 
 interface Surroundings {
-  lane: LaneAccess;
+  isPaused: PauseCheck;
   /** Returns how many virtual hosts the kind reads. */
   neighbors: () => number;
 }
 
 export async function consumeMatches(
-  read: ReadQueue & { tallies: Tallies },
-  context: PartContext,
-  { lane, neighbors }: Surroundings,
+  read: TalliedQueue,
+  context: DeskContext,
+  { isPaused, neighbors }: Surroundings,
   onProblem: (problem: string | undefined) => void,
 ): Promise<void> {
-  const { kind, queue: many } = read;
+  const { kind, queue: selected } = read;
   const { configuration, pool, stop } = context;
   const { rabbitmq, batchSize, batchWait } = configuration;
   const logger = context.logger.child({ kind: kind.name });
-  const surveyor = surveyorOf(rabbitmq, many, rabbitmq);
-  const sourceOf = (name: string) => sourceOfQueue(name, many);
+  const surveyor = surveyorOf(rabbitmq, selected, rabbitmq);
+  const sourceOf = (name: string) => sourceOfQueue(name, selected);
   const steps = createSteps(`the queues of ${kind.name}`, { ...context, logger }, onProblem);
-  const isFailing = () => steps.problems.has('storing') || steps.problems.has('publishing tickets');
+  const isFailing = () => steps.problems.has('storing');
   const stalls = createStallMonitor({ ...context, logger }, { isFailing, isPattern: true });
-  const pass = stalls.watchStoring(await createBatchStore(read, context, { steps, lane, logger }));
+  const storeBatch = createBatchStore(read, context, steps);
   const withFloodLimit = createFloodLimit(kind, context);
   const hazardMonitorOf = rememberingAll((name: string) =>
     stalls.watch(
@@ -61,7 +61,7 @@ export async function consumeMatches(
       withFloodLimit(
         sourceOf(name),
         createHazardMonitor(
-          { ...read, queue: { source: sourceOf(name), name, url: many.url, virtualHost: many.virtualHost } },
+          { ...read, queue: { source: sourceOf(name), name, url: selected.url, virtualHost: selected.virtualHost } },
           surveyor,
           logger,
         ),
@@ -101,10 +101,10 @@ export async function consumeMatches(
     }
     const count = async (names: readonly string[]) => (await stalls.count(connection, names)).counts;
     const { matches, free, nextAt } = await planner.plan(survey, count);
-    const { patterns = [] } = many;
+    const { patterns = [] } = selected;
     const unmatched = unmatchedIn(candidatesIn(survey, patterns), patterns);
     // A pattern need not match in each of several virtual hosts.
-    for (const pattern of many.virtualHosts ? [] : patterns)
+    for (const pattern of selected.virtualHosts ? [] : patterns)
       sayOnce(`pattern ${pattern}`, unmatched.includes(pattern) ? matchesNothing(pattern) : undefined);
     for (const { queue, obstacle } of matches)
       sayOnce(`plan ${queue.name}`, obstacle && `leaving queue ${queue.name} alone: ${describeHazard(obstacle)}`);
@@ -148,7 +148,8 @@ export async function consumeMatches(
     try {
       const way = { ...outlook, polls, batchSize, batchWait, onEmpty, tally: read.tallies.of(name) };
       await hazardMonitor.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
-        await pass(batch, { source: sourceOf(name), queueName: name, virtualHost: ownership.virtualHost(), books });
+        const origin = { source: sourceOf(name), queueName: name, virtualHost: ownership.virtualHost(), books };
+        await stalls.watchStoring(name, storeBatch(batch, origin));
         hasStored = true;
         if (batch.size >= (outlook.counts?.ready ?? 0)) enough.abort();
       });
@@ -161,10 +162,10 @@ export async function consumeMatches(
     return hasStored;
   }
 
-  const isOpen = async () => !stop.aborted && (await steps.tryOnce('checking the lane', lane.room())) === 'open';
+  const isOpen = async () => !stop.aborted && (await steps.tryOnce('checking the lane', isPaused())) === false;
 
   async function session(works: () => void): Promise<void> {
-    const connection = await connectTo(many, rabbitmq, `consumer: ${kind.name}`);
+    const connection = await connectTo(selected, rabbitmq, `consumer: ${kind.name}`);
     books = ownership.openBooks(connection);
     try {
       steps.report();

@@ -1,5 +1,5 @@
 // Reads the dead-letter queues of all virtual hosts that a kind selects. Each has its own connection and its own problems, so it stops no other.
-import type { PartContext } from '../../consumer/plugin.ts';
+import type { DeskContext } from '../context.ts';
 import { learnVirtualHosts } from '../store/origins.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import { ManagementError } from '../../rabbitmq/management.ts';
@@ -13,9 +13,10 @@ import {
 import { follow, pause, unlessAborted } from '../../runtime/abort.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
-import { createHostWatchers, type TalliedQueue } from '../watch/host-watchers.ts';
+import { createHostWatchers } from '../watch/host-watchers.ts';
+import type { TalliedQueue } from '../../rabbitmq/foreign/tally.ts';
 import { managementOfQueue } from '../../rabbitmq/foreign/inspect.ts';
-import { openLaneAccess } from '../../plugins/queues/lane-access.ts';
+import { createPauseCheck } from './pause.ts';
 import { consumeMatches } from './pattern-reader.ts';
 import { needsManagement } from '../plan/matches.ts';
 import { kindIn, kindsOfOtherHosts, readQueueOf } from '../../rabbitmq/foreign/queue.ts';
@@ -37,7 +38,7 @@ interface Reader {
 /** `onProblem` gets what keeps us from listing the virtual hosts. `onFailing` gets the source of each one, and whether it has a problem. */
 export async function consumeVirtualHosts(
   base: TalliedQueue,
-  context: PartContext,
+  context: DeskContext,
   onProblem: (problem: string | undefined) => void,
   onFailing: (source: string, isFailing: boolean) => void,
 ): Promise<void> {
@@ -45,7 +46,7 @@ export async function consumeVirtualHosts(
   const { rabbitmq } = context.configuration;
   const { virtualHosts: patterns } = base.queue;
   const logger = context.logger.child({ kind: base.kind.name });
-  const lane = openLaneAccess(context.lanes.of(base.kind.name), `consumer: tickets of ${base.kind.name}`, context);
+  const isPaused = createPauseCheck(base.kind, context);
   const watchers = createHostWatchers(base, context);
   const readers = new Map<string, Reader>();
   /** When each virtual host first refused us, and when to try it again. */
@@ -70,8 +71,8 @@ export async function consumeVirtualHosts(
     return true;
   }
 
-  async function startReader(name: string, kind: AnyKind): Promise<void> {
-    const read = await watchers.watch(kind);
+  function startReader(name: string, kind: AnyKind): void {
+    const read = watchers.watch(kind);
     const end = new AbortController();
     const { signal, release } = follow(stop, end.signal);
     const problems = new Map<object, string | undefined>();
@@ -82,7 +83,7 @@ export async function consumeVirtualHosts(
       onFailing(read.queue.source, found !== undefined);
     }
     const own = { ...context, logger: context.logger.child({ vhost: name }), stop: signal, onProblem: report };
-    const ended = consumeMatches(read, own, { lane, neighbors: () => readers.size }, (problem) =>
+    const ended = consumeMatches(read, own, { isPaused, neighbors: () => readers.size }, (problem) =>
       report(read, problem),
     );
     readers.set(name, {
@@ -109,7 +110,7 @@ export async function consumeVirtualHosts(
     for (const name of listed) {
       const kind = kindIn(kinds, base.kind, name, rabbitmq);
       if (stop.aborted || readers.has(name) || !(entered.has(kind.name) || (await mayEnter(name, kind)))) continue;
-      await startReader(name, kind);
+      startReader(name, kind);
       await pause(STAGGER, stop);
     }
   }
@@ -121,7 +122,7 @@ export async function consumeVirtualHosts(
         continue;
       }
       const entered = new Set((await unlessAborted(learnVirtualHosts(pool, kinds), stop)).keys());
-      for (const kind of kindsOfOtherHosts(kinds, base.kind)) await watchers.watch(kind);
+      for (const kind of kindsOfOtherHosts(kinds, base.kind)) watchers.watch(kind);
       if (patterns) await update(patterns, entered);
       works();
       await pause(patterns ? LIST_INTERVAL : LEARN_INTERVAL, stop);
@@ -135,10 +136,10 @@ export async function consumeVirtualHosts(
   try {
     await Promise.all([
       keepRunning(session, { stop, onFailure }),
-      patterns ? undefined : consumeMatches(base, context, { lane, neighbors: () => 1 }, onProblem),
+      patterns ? undefined : consumeMatches(base, context, { isPaused, neighbors: () => 1 }, onProblem),
     ]);
   } finally {
     await Promise.all([...readers].map(([name, reader]) => stopReader(name, reader)));
-    await Promise.all([watchers.stop(), lane.close()]);
+    await watchers.stop();
   }
 }

@@ -1,20 +1,19 @@
 // Runs a watcher of sent letters for each further virtual host of a kind. It outlives the reader, because operators can redrive the
 // letters of a virtual host that we no longer read.
-import type { PartContext } from '../../consumer/plugin.ts';
+import type { DeskContext } from '../context.ts';
 import { readOpenWatches } from '../store/watches.ts';
 import { type AnyKind, listKind, namesOfForeign } from '../../messages/message-kind.ts';
 import { shareReading } from '../../runtime/abort.ts';
 import { createTasks, type Task } from '../../runtime/tasks.ts';
-import { type ReadQueue, readQueueOf } from '../../rabbitmq/foreign/queue.ts';
-import { createTallies, type Tallies } from '../../rabbitmq/foreign/tally.ts';
+import { readQueueOf } from '../../rabbitmq/foreign/queue.ts';
+import { createTallies, type TalliedQueue } from '../../rabbitmq/foreign/tally.ts';
+import { watcherOf } from './watcher.ts';
 
 /** How long the watchers reuse one query for open sends, in milliseconds. */
 const WATCHES_LAST = 1_000;
 
-export type TalliedQueue = ReadQueue & { tallies: Tallies };
-
 /** `base` is the kind's queue in the virtual host of its URL. The caller has already started the watcher for that one. */
-export function createHostWatchers(base: TalliedQueue, context: PartContext) {
+export function createHostWatchers(base: TalliedQueue, context: DeskContext) {
   const { kinds, pool } = context;
   const tasks = createTasks(context.logger.child({ kind: base.kind.name }));
   const watched = new Map([[base.kind.name, base]]);
@@ -39,14 +38,13 @@ export function createHostWatchers(base: TalliedQueue, context: PartContext) {
 
   return {
     /** Starts the watcher unless it is running. The reader has to use the resulting tallies. */
-    async watch(kind: AnyKind): Promise<TalliedQueue> {
+    watch(kind: AnyKind): TalliedQueue {
       const known = watched.get(kind.name);
       if (known) return known;
       const read = { ...readQueueOf(kinds, kind, context.configuration.rabbitmq), tallies: createTallies() };
       watched.set(kind.name, read);
       listKind(kinds, kind.name);
-      const watcher = (await read.watcher?.())?.(read, read.tallies, context);
-      if (watcher) tasks.start(onlyWhileBusy(watcher, kind));
+      tasks.start(onlyWhileBusy(watcherOf(read, read.tallies, context), kind));
       return read;
     },
     stop: () => tasks.stop(),

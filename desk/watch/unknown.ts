@@ -1,5 +1,5 @@
 // Returns the letters to the desk whose next death we may have missed.
-import type { PartContext } from '../../consumer/plugin.ts';
+import type { DeskContext } from '../context.ts';
 import { abandonSends, type Exposure, readExposed, type Watch } from '../store/watches.ts';
 import { readMessages, withLargeBody } from '../../db/destination/messages/messages.ts';
 import { queryOf } from '../../db/pool.ts';
@@ -10,7 +10,7 @@ import { CHECK_SERVICE, type Failed, returnFailed } from '../send/failed.ts';
 const AT_ONCE = 200;
 
 /** The function that this returns only resolves once no exposed send is open. `doubt` says what has happened. */
-export function createGiveUp(kind: AnyKind, { pool, logger, stop }: PartContext) {
+export function createGiveUp(kind: AnyKind, { pool, logger, stop }: DeskContext) {
   return async (watch: Watch, exposure: Exposure, doubt: string): Promise<void> => {
     const why = `${doubt}. ${CHECK_SERVICE}`;
     let letters = 0;

@@ -1,7 +1,7 @@
 // Ends the sends of a kind on evidence: their queue has delivered them, the `watch` time has passed, and we have read their dead-letter
 // queue up to then. Each consumer of the kind runs this task. They need no lock, because each statement only acts on what its caller has seen.
 import { randomUUID } from 'node:crypto';
-import type { PartContext } from '../../consumer/plugin.ts';
+import type { DeskContext } from '../context.ts';
 import { noteWaitForQueue } from '../store/sends.ts';
 import { AT_ONCE, endWatches, markDelivered, markFinished, type OpenWatch, readOpenWatches } from '../store/watches.ts';
 import { NO_WATERMARK, READER_TIMEOUT, readWatermarks, removeReader, reportReader } from '../store/watermarks.ts';
@@ -33,7 +33,7 @@ const FIRST_SURVEY = 10_000;
 /** A watch is about to end if it has fewer than this many milliseconds left. */
 const SOON = 10_000;
 
-export function watcherOf(read: ReadQueue, tallies: Tallies, context: PartContext): Task {
+export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContext): Task {
   const { kind, queue: own } = read;
   const { pool } = context;
   const { rabbitmq } = context.configuration;

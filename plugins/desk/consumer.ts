@@ -1,15 +1,20 @@
-// The background work of a consumer that has a kind of dead letters.
+// Runs the desk in a consumer that has a kind of dead letters.
 import { once } from 'node:events';
 import type { ConsumerPart } from '../../consumer/plugin.ts';
+import { readDeadLetterQueues } from '../../desk/read/readers.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { orphansTask } from './desk-kind.ts';
 import { migrationTasks } from './migrations/letters.ts';
 
-export const runLetterTasks: ConsumerPart = async (context) => {
+export const runDesk: ConsumerPart = async (context) => {
   const { logger, onState, stop } = context;
-  onState(undefined);
   const tasks = createTasks(logger);
   tasks.start(orphansTask(context), ...migrationTasks(context));
-  if (!stop.aborted) await once(stop, 'abort');
-  await tasks.stop();
+  try {
+    await readDeadLetterQueues(context, onState);
+    // The readers return at once if this consumer serves none of their lanes.
+    if (!stop.aborted) await once(stop, 'abort');
+  } finally {
+    await tasks.stop();
+  }
 };

@@ -9,7 +9,6 @@ import { mostAttemptsIn, retryRulesOf } from '../../messages/retry-rules.ts';
 import { kindNameIn, shownName } from '../../messages/virtual-hosts.ts';
 import { parseDuration } from '../../runtime/configuration.ts';
 import { withoutUndefined } from '../../runtime/options.ts';
-import { queuesPlugin } from '../queues/plugin.ts';
 import { type ForeignQueue, foreignQueueOf, sourceOfQueue } from '../../rabbitmq/foreign/queue.ts';
 import { faultOf, isText } from './faults.ts';
 import { firstAnswer, frameworksOf } from '../../desk/frameworks/all.ts';
@@ -89,12 +88,8 @@ function kindOf(
       const letter = keptLetterOf(body);
       return textOfKey(`${letter?.retry ? RETRY_GROUP : ''}${shown(likelyQueueOf(letter, returnTo)) ?? ''}`) ?? name;
     },
-    plugins: [queuesPlugin, deadLettersPlugin],
-    reads: {
-      queue: queueOf(queue, options, virtualHost),
-      store: async () => (await import('../../desk/read/store.ts')).storeLetters,
-      watcher: async () => (await import('../../desk/watch/watcher.ts')).watcherOf,
-    },
+    plugins: [deadLettersPlugin],
+    reads: { queue: queueOf(queue, options, virtualHost) },
     sendsBack: {
       ...withoutUndefined({ errorHeader, returnTo, retries, decode: options.decode, links: options.links }),
       watch: parseDuration(watch),
@@ -166,6 +161,6 @@ const deadLettersPlugin: Plugin = {
     const handle: AnyKind['handle'] = async (message, context) => (await (loading ??= load()))(message, context);
     return markHandlerAsBuiltIn({ ...kind, handle });
   },
-  consumer: async () => (await import('./consumer.ts')).runLetterTasks,
+  consumer: async () => (await import('./consumer.ts')).runDesk,
   web: async () => (await import('../../apis/web/desk/part.ts')).deadLettersPart,
 };

@@ -20,7 +20,7 @@ import {
   STRING,
   STRINGS,
 } from '../../runtime/arguments.ts';
-import type { ImportOptions } from '../desk/options.ts';
+import type { ImportOptions } from '../queues/importing/options.ts';
 
 const isKinds = (value: unknown) => hasMethods(value, 'get', 'values');
 export const CONFIG = rule('the result of defineConfig', (value) => isKinds(fieldsOf(value).kinds));

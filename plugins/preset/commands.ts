@@ -6,7 +6,7 @@ import { resolvePrefixed } from '../../config/settings.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { checkArguments, STRINGS } from '../../runtime/arguments.ts';
 import { requireFilesInBundle } from '../../runtime/package-files.ts';
-import type { ImportOptions, ImportPreview, ImportReport } from '../desk/options.ts';
+import type { ImportOptions, ImportPreview, ImportReport } from '../queues/importing/options.ts';
 import { adaptConfig, adaptKinds } from './adapt.ts';
 import { CONFIG, ENV, IMPORT_OPTIONS, REPUBLISH_OPTIONS, VERIFY_OPTIONS } from './arguments.ts';
 import type { StoreSteps } from './migrate.ts';

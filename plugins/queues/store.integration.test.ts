@@ -25,8 +25,7 @@ test('a delivery whose title keeps crashing the reader of its queue becomes a de
   function store() {
     hasCrashed = false;
     return storeDeliveries(deliveries, {
-      ...{ kind, kinds, pool, lanes: lanesOf(kinds), source: 'events', queueName: 'events' },
-      record: () => Promise.resolve(),
+      ...{ kind, pool, lanes: lanesOf(kinds), source: 'events', queueName: 'events' },
       // A process that has crashed sends no more statements.
       retry: (step) => (hasCrashed ? Promise.reject(new Error('crashed')) : step()),
     });

@@ -2,16 +2,12 @@ import type { Message } from 'amqplib';
 import { findCrashers } from '../../consumer/quarantine/reading.ts';
 import { type BeforeCommit, type Receipt, receive } from '../../db/destination/messages/receive.ts';
 import type { Pool } from '../../db/pool.ts';
-import type { AttemptRecord } from '../../messages/attempt-record.ts';
 import { idOfBytes, idOfName } from '../../messages/body.ts';
 import { DEAD_OF_READING } from '../../messages/content.ts';
 import { type ReceivedMessage, type Incoming, placedMessageOf } from '../../messages/incoming.ts';
-import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
-import type { RetryPolicy } from '../../messages/retries.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
-import type { Survey } from '../../rabbitmq/survey.ts';
-import type { Books } from '../../desk/read/bookkeeping.ts';
 import { decodeDelivery } from '../../rabbitmq/foreign/decode.ts';
 import { describeDelivery } from '../../rabbitmq/foreign/headers.ts';
 
@@ -19,25 +15,13 @@ export interface StoreOptions {
   kind: AnyKind;
   source: string;
   queueName: string;
-  /** The ID of the queue's virtual host. Only set for the kinds of `deadLettersOf`. */
-  virtualHost?: string | undefined;
-  /** The name of that virtual host. An import does not need it. */
-  virtualHostName?: string;
-  /** The latest survey of that virtual host, if there is one. */
-  survey?: Survey | undefined;
-  kinds: Kinds;
   lanes: Lanes;
   pool: Pool;
-  record: (records: readonly AttemptRecord[]) => Promise<void>;
   /** Retries a step until it succeeds. Rejects on shutdown. */
   retry: <T>(step: () => Promise<T>) => Promise<T>;
-  /** Only set for the kinds of `deadLettersOf`. */
-  books?: Books | undefined;
   /** Throws if the broker has requeued the deliveries. */
   beforeCommit?: (() => void) | undefined;
   logIgnored?: (type: string) => void;
-  /** The default retries. An import has none. */
-  policy?: RetryPolicy;
 }
 
 export interface Stored {
@@ -48,9 +32,7 @@ export interface Stored {
 }
 
 /** Resolves when all deliveries are durable in the destination, so that they can be acknowledged. */
-export type StoreDeliveries = (deliveries: readonly Message[], options: StoreOptions) => Promise<Stored>;
-
-export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
+export async function storeDeliveries(deliveries: readonly Message[], options: StoreOptions): Promise<Stored> {
   const incoming = deliveries.map((delivery) => incomingOf(delivery, options.kind, options));
   const idOf = ({ bytes }: Incoming) => idOfName(`reading ${options.kind.name} ${idOfBytes(bytes)}`);
   const again = incoming.filter(({ redelivered }) => redelivered);
@@ -63,7 +45,7 @@ export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
   const receipts = await receiveAll(messages, isRepeatable ? { ...options, beforeCommit: undefined } : options);
   for (const { ignoredType } of messages) if (ignoredType !== undefined) options.logIgnored?.(ignoredType);
   return { due: receipts.flatMap(({ messageId, needsTicket }) => (needsTicket ? messageId : [])), isRepeatable };
-};
+}
 
 /** Stores messages, retrying any that the destination rejects. Resolves with the receipts in input order. */
 export async function receiveAll(

@@ -164,3 +164,4 @@ export function createHazardMonitor(
     },
   };
 }
+export type HazardMonitor = ReturnType<typeof createHazardMonitor>;

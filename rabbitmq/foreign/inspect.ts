@@ -10,7 +10,7 @@ import { type Management, managementOf, readQueue } from '../management.ts';
 import { createSurveyor, type Surveyor, type View } from '../survey.ts';
 import { type Name, realName } from '../topology.ts';
 import { splitUrls } from '../../runtime/configuration.ts';
-import type { ForeignQueue, Place, ReadQueue } from './queue.ts';
+import { type ForeignQueue, type Place, purposeOf, type ReadQueue } from './queue.ts';
 
 /** If the queue is on another broker, this assumes the default management port. */
 function managementOfBroker(url: string | undefined, rabbitmq: BrokerSettings): Management {
@@ -108,7 +108,7 @@ export type Use = Omit<Reading, 'name' | keyof Probe | 'consumers'> & { isSubscr
 export const useBy = ({ kind, retriesOf }: ReadQueue, readers?: Reading['readers']): Use => ({
   readers,
   retriesOf,
-  purpose: kind.sendsBack ? 'dead letters' : 'handler',
+  purpose: purposeOf(kind),
   isOrdered: needsSendOrder(kind),
   hasPriority: kind.priority !== undefined,
 });

@@ -1,5 +1,4 @@
 // Lists and validates the external queues in a config.
-import type { PartContext } from '../../consumer/plugin.ts';
 import { fieldsOf, hashOf, idOfName, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
 import { type AnyKind, hasBroker, type Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
@@ -18,11 +17,8 @@ import {
   type Topology,
 } from '../topology.ts';
 import { ConfigurationError, faultOfUrl, splitUrls } from '../../runtime/configuration.ts';
-import type { Task } from '../../runtime/tasks.ts';
 import { fits } from '../../runtime/wildcards.ts';
 import type { Decoding } from './decode.ts';
-import type { StoreDeliveries } from '../../plugins/queues/store.ts';
-import type { Tallies } from './tally.ts';
 
 /** A queue that other programs publish to. */
 export interface ForeignQueue {
@@ -48,10 +44,6 @@ export type Place = Pick<ForeignQueue, 'url' | 'virtualHost'>;
 export interface QueueReading {
   queue: ForeignQueue;
   decoding?: Decoding;
-  /** Loads a replacement for `storeDeliveries`. */
-  store?: () => Promise<StoreDeliveries>;
-  /** Loads a task that runs beside the reader, and follows its progress. */
-  watcher?: () => Promise<(read: ReadQueue, tallies: Tallies, context: PartContext) => Task>;
 }
 
 declare module '../../messages/message-kind.ts' {
@@ -77,9 +69,16 @@ export const matchesPattern = (pattern: string, name: string): boolean => fits(p
 
 const readingOf = (kind: AnyKind): KindReading[] => (kind.reads ? [{ ...kind.reads, kind }] : []);
 
-/** Lists the queues that the config names. The kinds of other virtual hosts are left out. */
-export const queuesOf = (kinds: Kinds): KindReading[] =>
-  [...kinds.values()].flatMap((kind) => (kind.virtualHost === undefined ? readingOf(kind) : []));
+/** A queue is read either for the handler of a kind with `from`, or for the desk. */
+export type Purpose = 'handler' | 'dead letters';
+
+export const purposeOf = (kind: AnyKind): Purpose => (kind.sendsBack ? 'dead letters' : 'handler');
+
+/** Lists the queues that the config names, or only those with one purpose. The kinds of other virtual hosts are left out. */
+export const queuesOf = (kinds: Kinds, purpose?: Purpose): KindReading[] =>
+  [...kinds.values()]
+    .filter((kind) => kind.virtualHost === undefined && (purpose === undefined || purposeOf(kind) === purpose))
+    .flatMap(readingOf);
 
 /** Lists the kinds for this one's other virtual hosts that this process has learned of. */
 export const kindsOfOtherHosts = (kinds: Kinds, { name }: AnyKind): AnyKind[] =>

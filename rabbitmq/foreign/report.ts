@@ -1,9 +1,20 @@
 // Helpers for the reports that a web process makes about other programs' queues.
-import type { QueueReport } from '../../apis/web/plugin.ts';
 import { type Hazard, obstacleIn } from '../hazards/hazard.ts';
 import type { Surveyor, View } from '../survey.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
+
+export interface QueueReport {
+  state: 'readable' | 'missing' | 'unreachable' | 'unsupported';
+  backlog: number | null;
+  hazards?: Hazard[];
+  /** Set if a pattern has matched the queue, which is then a separate source. */
+  match?: { name: string; source: string };
+}
+
+/** A finding about a queue that a pattern matches. The texts are sentences without a period. */
+export type QueueNotice =
+  { is: 'note'; text: string } | { is: 'never died'; queue: string; messages: number; remedy: string };
 
 /** If a survey takes longer than this many milliseconds, the previous one is used. */
 const SURVEY_TIMEOUT = 2_000;

@@ -1,6 +1,5 @@
 // Notices a reader that makes no progress while its queue has messages, for any reason. It only watches a reader that wants messages,
 // so a paused or full lane, a hazard, and another instance's turn at an ordered queue never count.
-import type { PartContext } from '../../consumer/plugin.ts';
 import { type BrokerConnection, BrokerUnavailableError, replyCodeOf } from '../connection.ts';
 import { countQueues } from '../count-queues.ts';
 import { describeHazard } from '../hazards/hazard.ts';
@@ -8,7 +7,8 @@ import { readQueue } from '../management.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { setDeadline } from '../../runtime/debugger.ts';
 import { reasonOf } from '../../runtime/errors.ts';
-import type { createHazardMonitor } from './hazard-monitor.ts';
+import type { ReaderContext } from './context.ts';
+import type { HazardMonitor } from './hazard-monitor.ts';
 
 /** How long a reader may go without progress, in milliseconds. */
 const LIMIT = 30_000;
@@ -22,8 +22,6 @@ const MOVING_BYTES = 16_384;
 const EMPTY_READS = 3;
 /** A pattern skips a stalled queue for twice as long after each reconnect, up to this multiple of the limit. */
 const LONGEST_SKIP = 120;
-
-type HazardMonitor = ReturnType<typeof createHazardMonitor>;
 
 interface Options {
   /** Returns true if the reader has reported an error of its own. */
@@ -46,7 +44,7 @@ interface Wait {
 const isRefusal = (error: unknown): boolean => [403, 404, 405].includes(replyCodeOf(error) ?? 0);
 
 export function createStallMonitor(
-  { logger, stop, isConsuming, onProblem }: Pick<PartContext, 'logger' | 'stop' | 'isConsuming' | 'onProblem'>,
+  { logger, stop, isConsuming, onProblem }: Pick<ReaderContext, 'logger' | 'stop' | 'isConsuming' | 'onProblem'>,
   { isFailing, isPattern = false, limit = LIMIT }: Options,
 ) {
   const interval = limit / CHECKS;
@@ -206,18 +204,16 @@ export function createStallMonitor(
   return {
     watch,
     /** Reports a batch that takes too long to store. We keep its connection, because each requeue counts toward a delivery limit. */
-    watchStoring<Batch, Origin extends { queueName: string }>(pass: (batch: Batch, origin: Origin) => Promise<void>) {
-      return async (batch: Batch, origin: Origin): Promise<void> => {
-        let failed = 0;
-        const check = () => {
-          failed = isConsuming() && !isFailing() ? failed + 1 : 0;
-          if (failed === CHECKS)
-            stalls(origin.queueName, `storing has taken more than ${duration}. Look for locks in your database`);
-          timer = setDeadline(check, interval);
-        };
-        let timer = setDeadline(check, interval);
-        await pass(batch, origin).finally(() => clearTimeout(timer));
+    async watchStoring(queue: string, storing: Promise<void>): Promise<void> {
+      let failed = 0;
+      const check = () => {
+        failed = isConsuming() && !isFailing() ? failed + 1 : 0;
+        if (failed === CHECKS)
+          stalls(queue, `storing has taken more than ${duration}. Look for locks in your database`);
+        timer = setDeadline(check, interval);
       };
+      let timer = setDeadline(check, interval);
+      await storing.finally(() => clearTimeout(timer));
     },
     /** Counts queues for a pattern, and rejects if that stalls. It leaves out those that the pattern skips. */
     count: (connection: BrokerConnection, queues: readonly string[]) =>

@@ -1,8 +1,9 @@
 // Keeps track of what fails while we read another program's queue, and retries it.
-import type { PartContext } from '../../consumer/plugin.ts';
+import type { Batch } from '../../messages/inlet.ts';
 import { unlessAborted } from '../../runtime/abort.ts';
 import { reasonOf } from '../../runtime/errors.ts';
 import { retry } from '../../runtime/keep-running.ts';
+import type { ReaderContext } from './context.ts';
 import { StreamError } from './hazard-monitor.ts';
 
 /** The steps that can fail. A step's error stays reported until that step succeeds. */
@@ -22,7 +23,7 @@ export type Step =
 /** `subject` begins each line of the log. */
 export function createSteps(
   subject: string,
-  { logger, stop, cutOff }: Pick<PartContext, 'logger' | 'stop' | 'cutOff'>,
+  { logger, stop, cutOff }: Pick<ReaderContext, 'logger' | 'stop' | 'cutOff'>,
   onProblem: (problem: string | undefined) => void,
 ) {
   const problems = new Map<Step, string>();
@@ -71,3 +72,14 @@ export function createSteps(
   return { problems, report, fails, succeeds, keepTrying, tryOnce };
 }
 export type Steps = ReturnType<typeof createSteps>;
+
+/** Returns the options with which a batch is stored. */
+export const storingOf = (batch: Pick<Batch<unknown>, 'failure'>, { keepTrying }: Steps) => ({
+  retry: <T>(work: () => Promise<T>): Promise<T> => keepTrying('storing', work, batch.failure),
+  // Don't commit deliveries that the broker has requeued. We check only once the database has responded, because aborting earlier would
+  // make us fetch the same deliveries over and over during a database outage.
+  beforeCommit: (): void => {
+    const failure = batch.failure?.();
+    if (failure) throw failure;
+  },
+});

@@ -1,4 +1,5 @@
 // Counts what a reader has stored and what it still holds. A count of the queue shows neither.
+import type { ReadQueue } from './queue.ts';
 
 export interface Tally {
   /** A running total of the deliveries that are stored and acknowledged. */
@@ -29,3 +30,5 @@ export function createTallies() {
   };
 }
 export type Tallies = ReturnType<typeof createTallies>;
+
+export type TalliedQueue = ReadQueue & { tallies: Tallies };

@@ -7,7 +7,7 @@ import { exportQueues } from '../../apis/web/queue-metrics.ts';
 import { exportKinds } from '../../apis/web/status/metrics.ts';
 import { createConsumerMetrics } from '../../consumer/observers/metrics.ts';
 import { createRelayMetrics } from '../../kafka-relay/relay.ts';
-import { createFailingGauge } from '../../plugins/queues/consumer.ts';
+import { failingGaugeOf } from '../../rabbitmq/foreign/readiness.ts';
 import { createRefusals } from '../../plugins/webhooks/routes.ts';
 import { UNKNOWN_KIND } from '../../runtime/meters.ts';
 import { backlogTask } from '../../tables/read/backlog.ts';
@@ -28,7 +28,7 @@ const processes = (): [title: string, introduction: string, registry: Registry][
     'A consumer serves these on `CONSUMER_HTTP_PORT`. Each consumer counts its own work, so combine them with `sum`.',
     registryOf((registry) => {
       createConsumerMetrics(registry);
-      createFailingGauge(registry);
+      failingGaugeOf(registry);
     }),
   ],
   [

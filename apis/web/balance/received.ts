@@ -6,7 +6,8 @@ import { MAX_IGNORED_TYPES } from '../../../messages/ignored.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { onScrape, type WebMetrics } from '../metrics.ts';
-import type { QueueReport, ReceivingSource } from '../plugin.ts';
+import type { QueueReport } from '../../../rabbitmq/foreign/report.ts';
+import type { ReceivingSource } from '../plugin.ts';
 import { named, nullable } from '../schemas.ts';
 import type { Services } from '../services.ts';
 

@@ -22,7 +22,8 @@ import { type BalanceServices, createBalanceReader } from '../balance/balance.ts
 import type { Balance } from '../balance/schema.ts';
 import { readSources } from '../balance/source-apis.ts';
 import { byKind, currentName, sumOf } from '../by-kind.ts';
-import { type QueueNotice, receivingSourcesOf, webPartsOf } from '../plugin.ts';
+import type { QueueNotice } from '../../../rabbitmq/foreign/report.ts';
+import { receivingSourcesOf, webPartsOf } from '../plugin.ts';
 import { countsByLane, type SchedulerCount } from '../scheduler/counts.ts';
 import { showSchedules } from '../scheduler/schedules.ts';
 import type { Monitored, Services } from '../services.ts';

@@ -1,5 +1,7 @@
 // Retention must not delete a message while a duplicate could still arrive, so it waits in rounds. A round ends once the source and the lane's queues
 // have drained everything they held when it began. A duplicate needs at most one round per hop: source, intake queue, lane and quarantine.
+import type { Kinds } from '../../../messages/message-kind.ts';
+import { hasRetention, heartbeatIntervalOf } from '../../../messages/retention.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
 export const ROUNDS = 4;
@@ -15,6 +17,19 @@ export async function noteHeartbeat(pool: Pool, { source, at }: { source: string
      on conflict (source) do update set at = excluded.at where b.at < excluded.at`,
     [source, at],
   );
+}
+
+/**
+ * Returns a function that records a heartbeat for a queue that is being read, or returns undefined if none is due. Without heartbeats,
+ * retention pauses, because a stored but unacknowledged message will be redelivered, and must still be recognized as a duplicate.
+ */
+export function createHeartbeat(pool: Pool, kinds: Kinds, source: string): () => Promise<void> | undefined {
+  let notedAt = -Infinity;
+  return () => {
+    if (!hasRetention(kinds) || performance.now() - notedAt < heartbeatIntervalOf(kinds)) return undefined;
+    notedAt = performance.now();
+    return noteHeartbeat(pool, { source, at: Date.now() });
+  };
 }
 
 /** Tells retention whether duplicates of a lane's messages may still be in one set of queues: the lane's own, or those of another lane. */

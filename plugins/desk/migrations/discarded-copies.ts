@@ -1,5 +1,6 @@
 // Tells operators about the rejections that release 1.8.0 has discarded. Without a failure transport, some of them are the only trace of a final failure.
-import type { QueueNotice, WebPart } from '../../../apis/web/plugin.ts';
+import type { QueueNotice } from '../../../rabbitmq/foreign/report.ts';
+import type { WebPart } from '../../../apis/web/plugin.ts';
 import { countDiscardedCopies } from '../../../desk/store/counts-by-queue.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { namesOfForeign } from '../../../messages/message-kind.ts';

@@ -28,14 +28,15 @@ import { type Inspection, readCounts } from '../../../rabbitmq/foreign/inspect.t
 import { OWN_READING_LASTS } from '../../../desk/plan/observer.ts';
 import { hashOfQueue } from '../../../rabbitmq/foreign/queue.ts';
 import { queueInlet } from '../../../rabbitmq/foreign/reader.ts';
-import { incomingOf, receiveAll, type StoreOptions } from '../store.ts';
+import { incomingOf, receiveAll } from '../store.ts';
 import { messageOf } from '../../../desk/frameworks/message.ts';
 import { deathOf } from '../../../desk/read/death.ts';
 import { deadOf } from '../../../desk/read/identity.ts';
 import { withQueue } from './open.ts';
-import type { ImportOptions, ImportReport } from '../../desk/options.ts';
+import type { ImportOptions, ImportReport } from './options.ts';
 import { holderOf, settleOrigin } from '../../../desk/plan/origin.ts';
 import { createBookkeeping } from '../../../desk/read/bookkeeping.ts';
+import type { LetterStoreOptions } from '../../../desk/read/delivery.ts';
 import { storeLetters } from '../../../desk/read/store.ts';
 import { requireAddress } from '../../../db/destination/address.ts';
 
@@ -66,7 +67,7 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
     // This only connects for the first ticket, and letters need none.
     const ownBroker = createDeskBroker(rabbitmq, lanes, logger);
     const lane = lanes.of(kind.name);
-    const storing: StoreOptions = { kind, kinds, lanes, source, queueName: queue, pool, retry: (step) => step() };
+    const storing: LetterStoreOptions = { kind, source, queueName: queue, pool, retry: (step) => step() };
     const report: ImportReport = { source, found, taken: 0, received: 0, duplicates: 0, ignored: 0, deadAgain: 0 };
     const audit = (action: string, detail: object) =>
       writeAudit(pool, { actor: actorOf(), action, detail: { queue, kind: kind.name, as, source, ...detail } });
@@ -160,7 +161,7 @@ async function readUntil(
 
 async function store(
   deliveries: readonly Message[],
-  options: StoreOptions,
+  options: LetterStoreOptions,
   { as, errorHeader }: ImportOptions,
 ): Promise<Partial<ImportReport> & { due?: string[] }> {
   const { kind, pool } = options;

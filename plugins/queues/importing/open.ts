@@ -19,7 +19,7 @@ import {
   sourceOfQueue,
 } from '../../../rabbitmq/foreign/queue.ts';
 import { connectTo } from '../../../rabbitmq/foreign/reader.ts';
-import type { ImportOptions } from '../../desk/options.ts';
+import type { ImportOptions } from './options.ts';
 
 export interface OpenedQueue {
   connection: BrokerConnection;

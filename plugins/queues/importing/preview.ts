@@ -12,7 +12,7 @@ import { incomingOf } from '../store.ts';
 import { messageOf } from '../../../desk/frameworks/message.ts';
 import { deathOf } from '../../../desk/read/death.ts';
 import { type OpenedQueue, withQueue } from './open.ts';
-import type { ImportOptions, ImportPreview } from '../../desk/options.ts';
+import type { ImportOptions, ImportPreview } from './options.ts';
 
 /** The maximum number of messages to read. They all stay unacknowledged until the preview ends. */
 export const MAX_READ = 50_000;
