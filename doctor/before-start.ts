@@ -7,7 +7,8 @@ import { rowsOf, TIMEOUTS } from '../db/pool.ts';
 import { closeClient } from '../db/pooler.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
-import { explainConnectionError, targetOf } from './connection-errors.ts';
+import { explainConnectionError } from './connection-errors.ts';
+import { targetOf } from '../runtime/connection-errors.ts';
 
 const NO_URL =
   'databaseUrl is not set. Pass the URL of your PostgreSQL database, such as postgres://user:password@localhost:5432/app. ' +

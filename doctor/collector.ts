@@ -1,5 +1,6 @@
 import { type Collector, createExporter } from '../runtime/tracing.ts';
-import { explainConnectionError, targetOf } from './connection-errors.ts';
+import { explainConnectionError } from './connection-errors.ts';
+import { targetOf } from '../runtime/connection-errors.ts';
 import type { Report } from './finding.ts';
 
 const TIMEOUT = 5_000;

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { ManagementError } from '../rabbitmq/management.ts';
 import { registerPassword } from '../runtime/database-passwords.ts';
-import { explainConnectionError, targetOf } from './connection-errors.ts';
+import { explainConnectionError } from './connection-errors.ts';
+import { targetOf } from '../runtime/connection-errors.ts';
 
 const failure = (code: string, message = '') => Object.assign(new Error(message), { code });
 const URL_OF_SHOP = 'postgres://clerk:hush@db.example/shop';

@@ -1,5 +1,6 @@
 import { createProducer, TOPIC } from '../kafka-relay/relay.ts';
-import { explainConnectionError, targetOf } from './connection-errors.ts';
+import { explainConnectionError } from './connection-errors.ts';
+import { targetOf } from '../runtime/connection-errors.ts';
 import type { Report } from './finding.ts';
 
 /** Checks the relay's Kafka brokers without creating the topic. */

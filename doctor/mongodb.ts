@@ -4,7 +4,8 @@ import { CodedError } from '../runtime/errors.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { checkClock } from './clock.ts';
-import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
+import { explainConnectionError } from './connection-errors.ts';
+import { type Target, targetOf } from '../runtime/connection-errors.ts';
 import type { Report } from './finding.ts';
 
 const TIMEOUT = 5_000;

@@ -12,7 +12,8 @@ import { responseTimeout } from '../runtime/response-timeout.ts';
 import { faultOfAddress } from '../runtime/url-login.ts';
 import { BUDGETS } from '../runtime/budgets.ts';
 import { checkClock } from './clock.ts';
-import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
+import { explainConnectionError } from './connection-errors.ts';
+import { type Target, targetOf } from '../runtime/connection-errors.ts';
 import type { Report } from './finding.ts';
 
 /** The warning threshold, as a fraction of the connection limit. */

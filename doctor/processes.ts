@@ -2,7 +2,8 @@ import { findPortHolder } from '../local/services/ports.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { faultOfLogin, splitLogin } from '../runtime/url-login.ts';
-import { explainConnectionError, targetOf } from './connection-errors.ts';
+import { explainConnectionError } from './connection-errors.ts';
+import { targetOf } from '../runtime/connection-errors.ts';
 import type { Report } from './finding.ts';
 
 /** The health check timeout, in milliseconds. */

@@ -30,7 +30,8 @@ import {
 import { splitUrls } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/errors.ts';
 import { isOlderVersion } from '../runtime/versions.ts';
-import { allowPrefix, allowVirtualHost, explainConnectionError, type Target, targetOf } from './connection-errors.ts';
+import { allowPrefix, explainConnectionError } from './connection-errors.ts';
+import { allowVirtualHost, type Target, targetOf } from '../runtime/connection-errors.ts';
 import type { Report } from './finding.ts';
 import { checkPolicies } from './policies.ts';
 

@@ -1,7 +1,8 @@
 // Lets a command look at a virtual host, and explains why it cannot.
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import type { Pool } from '../../db/pool.ts';
-import { explainConnectionError, targetOf } from '../../doctor/connection-errors.ts';
+import { explainBrokerError } from '../../rabbitmq/connection-errors.ts';
+import { targetOf } from '../../runtime/connection-errors.ts';
 import { type BrokerConnection, openConnection, userOf } from '../../rabbitmq/connection.ts';
 import { type BrokerSettings, brokerOf } from '../../rabbitmq/declare.ts';
 import { remedyForManagement } from '../../rabbitmq/hazards/hazard.ts';
@@ -92,7 +93,7 @@ export async function withSurvey<T>(
   const connection = await openConnection(url, { ...rabbitmq, name: 'desk', isForeign: true }).catch(
     (error: unknown) => {
       if (name !== undefined && isRefusedVirtualHost(error)) throw new ConfigurationError(mayNotEnter(name));
-      throw new ConfigurationError(`RabbitMQ cannot be used: ${explainConnectionError(error, target)}`);
+      throw new ConfigurationError(`RabbitMQ cannot be used: ${explainBrokerError(error, target)}`);
     },
   );
   try {

@@ -1,6 +1,7 @@
 // `doctor` checks for other programs' queues. They consume no messages and change nothing.
 import pLimit from 'p-limit';
-import { explainConnectionError, type Target, targetOf } from '../../doctor/connection-errors.ts';
+import { explainConnectionError } from '../../doctor/connection-errors.ts';
+import { type Target, targetOf } from '../../runtime/connection-errors.ts';
 import type { PluginChecks } from '../../doctor/doctor.ts';
 import type { Report } from '../../doctor/finding.ts';
 import { type AnyKind, type Kinds, needsSendOrder } from '../../messages/message-kind.ts';

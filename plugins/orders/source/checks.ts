@@ -1,4 +1,5 @@
-import { explainConnectionError, targetOf } from '../../../doctor/connection-errors.ts';
+import { explainConnectionError } from '../../../doctor/connection-errors.ts';
+import { targetOf } from '../../../runtime/connection-errors.ts';
 import type { SourceChecks } from '../../../doctor/doctor.ts';
 import type { Report } from '../../../doctor/finding.ts';
 import { checkPostgres } from '../../../doctor/postgres.ts';
