@@ -42,7 +42,7 @@ export interface Pages {
   folders: Record<string, string>;
 }
 
-/** A plugin's additions to the pages. Plugin scripts hook in through `pluginTexts` and the `extension.js` in `browser/live` or `browser/desk`. */
+/** A plugin's additions to the pages. Plugin scripts hook in through `pluginTexts` and the `extension.js` in `browser/live` or `browser/dead-letters`. */
 export interface PageAdditions extends Pages {
   /** Adds or overrides UI strings used in the markup. */
   texts: Texts;
@@ -302,7 +302,7 @@ const deskPage = ({ additions, lacks }: Project, home: Parts['links']) =>
     lacks,
     texts: textsOf(additions),
     styles: ['/styles/desk.css'],
-    scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/desk/main.js'],
+    scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/dead-letters/main.js'],
     links: {
       ...home,
       '/kind': 'nav.kinds',

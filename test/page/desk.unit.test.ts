@@ -2,17 +2,17 @@ import { describe, expect, test } from 'vitest';
 import type { Static } from 'typebox';
 import type { Operation } from '../../apis/web/dead-letters/operations.ts';
 import { judgeSource } from '../../apis/web/balance/verdict.ts';
-import { partsOf } from '../../apis/pages/browser/desk/balance.js';
+import { partsOf } from '../../apis/pages/browser/dead-letters/balance.js';
 import {
   addressOfFilter,
   changeFilter,
   filterOfAddress,
   commandFilter,
   queryOf,
-} from '../../apis/pages/browser/desk/filter.js';
-import { kindOfBody, readable } from '../../apis/pages/browser/desk/message-text.js';
+} from '../../apis/pages/browser/dead-letters/filter.js';
+import { kindOfBody, readable } from '../../apis/pages/browser/dead-letters/message-text.js';
 import { diffLines } from '../../apis/pages/browser/message/diff.js';
-import { controlsOf, progressOf, whyItStands } from '../../apis/pages/browser/desk/operations.js';
+import { controlsOf, progressOf, whyItStands } from '../../apis/pages/browser/dead-letters/operations.js';
 import { isTimeToRenew } from '../../apis/pages/browser/view/session.js';
 import { LIBRARY_TEXTS } from './all-texts.ts';
 import { createFormats, createText } from '../../apis/pages/browser/text/language.js';

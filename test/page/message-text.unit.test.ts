@@ -1,6 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { draftOf } from '../../apis/pages/browser/desk/message-text.js';
-import { fieldOfRefusal, fieldsOf, isOrder, setField } from '../../plugins/orders/pages/browser/desk/order-fields.js';
+import { draftOf } from '../../apis/pages/browser/dead-letters/message-text.js';
+import {
+  fieldOfRefusal,
+  fieldsOf,
+  isOrder,
+  setField,
+} from '../../plugins/orders/pages/browser/dead-letters/order-fields.js';
 import { order } from '../../plugins/orders/kind.ts';
 
 const ID = '08d0382e-8681-58ff-a43e-12f9d167641c';

@@ -60,5 +60,5 @@ export const STOREFRONT: PageAdditions = {
     listHead: search('order-search', 'orders.search', 'orders.search.hint', 'wide'),
     listEnd: FOUND_ORDERS,
   },
-  desk: { scripts: [`${FILES}desk/extension.js`] },
+  desk: { scripts: [`${FILES}dead-letters/extension.js`] },
 };

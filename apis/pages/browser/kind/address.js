@@ -3,7 +3,7 @@ import { STATES } from '../view/states.js';
 
 /** @typedef {import('../text/desk-texts.js').DeskTexts & typeof import('../text/live-texts.js').liveTexts &
  *   typeof import('../text/kind-texts.js').kindTexts} KindTexts */
-/** @typedef {Omit<import('../desk/components.js').Desk, 'text'> & import('../view/page.js').Page<KindTexts>} KindPage */
+/** @typedef {Omit<import('../dead-letters/components.js').Desk, 'text'> & import('../view/page.js').Page<KindTexts>} KindPage */
 /** @typedef {Parameters<typeof kindLink>[0]} Change */
 
 export const PERIODS = /** @type {const} */ (['hour', 'day', 'week']);

@@ -1,6 +1,6 @@
 import { html, nothing, svg } from 'lit-html';
 import { guard } from 'lit-html/directives/guard.js';
-import { whyStale } from '../desk/components.js';
+import { whyStale } from '../dead-letters/components.js';
 import { roundUp } from '../live/charts.js';
 import { openDialog } from '../view/dialog.js';
 import { button, panel, stateOf, table } from '../view/html.js';

@@ -1,6 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { EVERY, operatorButton, whyStale } from '../desk/components.js';
+import { EVERY, operatorButton, whyStale } from '../dead-letters/components.js';
 import { foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask, post } from '../view/request.js';

@@ -1,8 +1,8 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { reloads } from '../desk/commands.js';
-import { commandButtons, whyNot, whyStale } from '../desk/components.js';
-import { addressOfFilter } from '../desk/filter.js';
+import { reloads } from '../dead-letters/commands.js';
+import { commandButtons, whyNot, whyStale } from '../dead-letters/components.js';
+import { addressOfFilter } from '../dead-letters/filter.js';
 import { has } from '../text/project.js';
 import { messageLink, openedMessage } from '../view/hash-link.js';
 import { bones, button, byId, foreignText, icon, panel, withValue } from '../view/html.js';

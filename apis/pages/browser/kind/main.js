@@ -1,9 +1,9 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { reloads, withCommands } from '../desk/commands.js';
-import { pollWithNotice } from '../desk/main-poll.js';
-import { createFilter } from '../desk/filter.js';
-import { createOperations } from '../desk/operations.js';
+import { reloads, withCommands } from '../dead-letters/commands.js';
+import { pollWithNotice } from '../dead-letters/main-poll.js';
+import { createFilter } from '../dead-letters/filter.js';
+import { createOperations } from '../dead-letters/operations.js';
 import { kindProblemNote, LOOKS } from '../live/overview-row.js';
 import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';

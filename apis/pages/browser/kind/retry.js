@@ -1,6 +1,6 @@
 import { html } from 'lit-html';
-import { reloads } from '../desk/commands.js';
-import { operatorButton, whyNot } from '../desk/components.js';
+import { reloads } from '../dead-letters/commands.js';
+import { operatorButton, whyNot } from '../dead-letters/components.js';
 import { commandTexts } from '../text/command-texts.js';
 import { field, openForm } from '../view/forms.js';
 import { icon } from '../view/html.js';

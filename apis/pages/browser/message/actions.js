@@ -1,7 +1,7 @@
 // The buttons that change a message or its group.
 import { html, nothing } from 'lit-html';
-import { reloads } from '../desk/commands.js';
-import { commandButtons, openTable, operatorButton, whyNot } from '../desk/components.js';
+import { reloads } from '../dead-letters/commands.js';
+import { commandButtons, openTable, operatorButton, whyNot } from '../dead-letters/components.js';
 import { openDialog } from '../view/dialog.js';
 import { openForm } from '../view/forms.js';
 import { messageLink } from '../view/hash-link.js';
@@ -9,7 +9,7 @@ import { foreignText, icon } from '../view/html.js';
 import { post, whyItFailed } from '../view/request.js';
 import { schedulerText } from './standing.js';
 
-/** @import { Desk, Details } from '../desk/components.js' */
+/** @import { Desk, Details } from '../dead-letters/components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').BlockedMessagePage>} BlockedMessagePage */
 /** @typedef {{ message_id: string, title: string | null, kind: string | null }} Named */
 
@@ -124,7 +124,7 @@ export function actions(page, message) {
   </div>`;
 }
 
-/** @param {Desk} page @param {import('../desk/components.js').LetterDetails} letter */
+/** @param {Desk} page @param {import('../dead-letters/components.js').LetterDetails} letter */
 function forecastOf({ text: { text, count } }, { redrive: { queue, consumers, refusal: why } = {} }) {
   if (why !== undefined) return foreignText(text('letter.stays-dead', { why }));
   if (queue === undefined) return text('letter.sends-back');

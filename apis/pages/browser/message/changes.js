@@ -1,9 +1,9 @@
 import { html, nothing } from 'lit-html';
-import { readable } from '../desk/message-text.js';
+import { readable } from '../dead-letters/message-text.js';
 import { foreignText, icon } from '../view/html.js';
 import { diffLines } from './diff.js';
 
-/** @import { Desk } from '../desk/components.js' */
+/** @import { Desk } from '../dead-letters/components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/letter.ts').LetterEvent>} LetterEvent */
 
 /** Unchanged lines shown around a change. */

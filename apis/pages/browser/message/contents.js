@@ -3,9 +3,9 @@ import { guard } from 'lit-html/directives/guard.js';
 import { button, foreignText } from '../view/html.js';
 import { saveFile } from '../view/request.js';
 import { codeBlock, factList } from './timeline.js';
-import { kindOfBody, readable } from '../desk/message-text.js';
+import { kindOfBody, readable } from '../dead-letters/message-text.js';
 
-/** @import { Desk, Details, LetterDetails } from '../desk/components.js' */
+/** @import { Desk, Details, LetterDetails } from '../dead-letters/components.js' */
 /** @typedef {NonNullable<LetterDetails['body']>} Body */
 
 /** A body is truncated to this many characters, because browsers take seconds to lay out a megabyte. */

@@ -1,5 +1,5 @@
 import { html, nothing } from 'lit-html';
-import { reloads, withCommands } from '../desk/commands.js';
+import { reloads, withCommands } from '../dead-letters/commands.js';
 import { letterTexts } from '../text/letter-texts.js';
 import { openDialog } from '../view/dialog.js';
 import { letterLink, openedMessage } from '../view/hash-link.js';
@@ -9,7 +9,7 @@ import { ask, RequestFailed } from '../view/request.js';
 import { hint } from './timeline.js';
 import { messageView } from './view.js';
 
-/** @import { Desk, Details, LetterDetails } from '../desk/components.js' */
+/** @import { Desk, Details, LetterDetails } from '../dead-letters/components.js' */
 /** @import { SessionPage } from '../view/session.js' */
 
 /** Polling intervals in milliseconds: `SOON` while the message is being processed, and `LATER` otherwise. */

@@ -4,7 +4,7 @@ import { queueLink } from '../view/hash-link.js';
 import { foreignText, icon } from '../view/html.js';
 import { factList } from './timeline.js';
 
-/** @import { Desk, Details, LetterDetails } from '../desk/components.js' */
+/** @import { Desk, Details, LetterDetails } from '../dead-letters/components.js' */
 
 /** @param {Desk} page @param {LetterDetails} letter */
 export function foreignFacts({ text: { text }, formats }, { message_id: id, queue, received, first_seen_at: seen }) {

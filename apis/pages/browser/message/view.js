@@ -1,5 +1,5 @@
 import { html, nothing } from 'lit-html';
-import { extension } from '../desk/extension.js';
+import { extension } from '../dead-letters/extension.js';
 import { kindLink } from '../view/hash-link.js';
 import { foreignText, icon } from '../view/html.js';
 import { progress, STATE_LOOKS, stateName } from '../view/states.js';
@@ -11,7 +11,7 @@ import { queuePositionNote } from './standing.js';
 import { endedBecause, factList, hint, messageTitle, relatives, shownOutcome, stackOf, timeline } from './timeline.js';
 import { waitLinks, waitNote } from './wait.js';
 
-/** @import { Desk, Details } from '../desk/components.js' */
+/** @import { Desk, Details } from '../dead-letters/components.js' */
 
 /** The sender metadata fields shown in the dialog. */
 const SENT = /** @type {const} */ (['type', 'queue', 'exchange', 'routing_key']);

@@ -4,7 +4,7 @@ import { foreignText } from '../view/html.js';
 import { schedulerText } from './standing.js';
 import { hint } from './timeline.js';
 
-/** @import { Desk, Details } from '../desk/components.js' */
+/** @import { Desk, Details } from '../dead-letters/components.js' */
 /** @import { OpenWait } from '../../../web/messages/wait.ts' */
 /** @typedef {Omit<OpenWait['messages'][number], 'key' | 'has_ended'> & { key?: string | null }} Linked */
 

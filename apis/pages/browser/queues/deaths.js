@@ -1,6 +1,6 @@
 // A chart of the deaths in one queue. A deploy shows as a step, and an outage as a peak.
 import { html, nothing, svg } from 'lit-html';
-import { whyStale } from '../desk/components.js';
+import { whyStale } from '../dead-letters/components.js';
 import { panel, stateOf, table } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';

@@ -1,17 +1,17 @@
 // What the dead letters of a queue or a cause have in common.
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { reloads } from '../desk/commands.js';
-import { commandButtons, whyStale } from '../desk/components.js';
-import { changeFilter, commandFilter } from '../desk/filter.js';
+import { reloads } from '../dead-letters/commands.js';
+import { commandButtons, whyStale } from '../dead-letters/components.js';
+import { changeFilter, commandFilter } from '../dead-letters/filter.js';
 import { queueTexts } from '../text/queue-texts.js';
 import { bones, button, foreignText, panel, stateOf } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 
 /** @import { Explanation } from '../../../web/desk/explanation.ts' */
-/** @import { Desk } from '../desk/components.js' */
-/** @import { FilterForm } from '../desk/filter.js' */
+/** @import { Desk } from '../dead-letters/components.js' */
+/** @import { FilterForm } from '../dead-letters/filter.js' */
 
 /** In milliseconds. If an answer takes long, we wait ten times as long instead. */
 const EVERY = 4_000;

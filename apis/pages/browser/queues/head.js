@@ -1,6 +1,6 @@
 // The top of the desk while it shows one queue.
 import { html, nothing } from 'lit-html';
-import { EVERY, whyStale } from '../desk/components.js';
+import { EVERY, whyStale } from '../dead-letters/components.js';
 import { queueTexts } from '../text/queue-texts.js';
 import { messageLink } from '../view/hash-link.js';
 import { foreignText, icon, panel } from '../view/html.js';
@@ -9,7 +9,7 @@ import { ask } from '../view/request.js';
 import { createDeathChart } from './deaths.js';
 import { deathsOf, FIGURES, figuresOf, hazardText, lookOf } from './figures.js';
 
-/** @import { Desk } from '../desk/components.js' */
+/** @import { Desk } from '../dead-letters/components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/desk/queues.ts').QueueDetails>} QueueDetails */
 
 /** Returns the views of the head and of the retries. @param {Desk} desk @param {() => string | undefined} chosen the name of the queue */

@@ -1,7 +1,7 @@
 // The page that ranks the queues of other programs.
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { pollWithNotice } from '../desk/main-poll.js';
+import { pollWithNotice } from '../dead-letters/main-poll.js';
 import { LOOKS, problemNote, verdictBanner } from '../live/overview-row.js';
 import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';

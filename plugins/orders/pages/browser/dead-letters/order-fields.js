@@ -1,7 +1,7 @@
-import { isRecord, written } from '../../../../../apis/pages/browser/desk/message-text.js';
+import { isRecord, written } from '../../../../../apis/pages/browser/dead-letters/message-text.js';
 import { parseJson, writeJson } from '../../../../../apis/pages/browser/view/json.js';
 
-/** @import { LetterDetails } from '../../../../../apis/pages/browser/desk/components.js' */
+/** @import { LetterDetails } from '../../../../../apis/pages/browser/dead-letters/components.js' */
 
 /** Whether a dead letter is an order. Orders get form fields for product and price. @param {Pick<LetterDetails, 'template'>} letter */
 export const isOrder = ({ template }) => isRecord(template?.order);

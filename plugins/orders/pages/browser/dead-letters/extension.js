@@ -1,5 +1,5 @@
 import { html } from 'lit-html';
-import { extension } from '../../../../../apis/pages/browser/desk/extension.js';
+import { extension } from '../../../../../apis/pages/browser/dead-letters/extension.js';
 import { field } from '../../../../../apis/pages/browser/view/forms.js';
 import { foreignText } from '../../../../../apis/pages/browser/view/html.js';
 import { pluginTexts } from '../../../../../apis/pages/browser/view/page.js';
@@ -7,8 +7,8 @@ import { orderTexts } from '../text/order-texts.js';
 import { fieldOfRefusal, fieldsOf, isOrder, setField } from './order-fields.js';
 
 /** @import { OrderDetails, UnaccountedOrder } from '../../../web/fields.ts' */
-/** @import { UnaccountedRow } from '../../../../../apis/pages/browser/desk/extension.js' */
-/** @import { Desk } from '../../../../../apis/pages/browser/desk/components.js' */
+/** @import { UnaccountedRow } from '../../../../../apis/pages/browser/dead-letters/extension.js' */
+/** @import { Desk } from '../../../../../apis/pages/browser/dead-letters/components.js' */
 
 const textOf = (/** @type {Desk} */ page) => (/** @type {keyof typeof orderTexts} */ key) => page.text.known(key, key);
 
