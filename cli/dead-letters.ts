@@ -96,7 +96,7 @@ const changes = () => import('./api-client/changes.ts');
 
 withLimit(subcommand(deadLetters, 'queues', 'ranks the queues of other programs by their dead letters')).action(
   (options: ListOptions) =>
-    inTerminal(options, async (terminal) => (await import('./api-client/queues.ts')).listQueues(terminal, options)),
+    inTerminal(options, async (terminal) => (await import('./desk/queues.ts')).listQueues(terminal, options)),
 );
 
 withLimit(reading('causes', 'counts the dead letters by cause, most frequent first')).action(
@@ -106,7 +106,7 @@ withLimit(reading('causes', 'counts the dead letters by cause, most frequent fir
 
 narrowing('explain', 'says what the dead letters of a queue or a cause have in common').action(
   (options: FilterOptions & WebOptions) =>
-    inTerminal(options, async (terminal) => (await import('./api-client/explain.ts')).explainLetters(terminal, options)),
+    inTerminal(options, async (terminal) => (await import('./desk/explain.ts')).explainLetters(terminal, options)),
 );
 
 withLimit(reading('list [ids...]', 'lists dead letters, newest first')).action(

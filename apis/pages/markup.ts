@@ -346,7 +346,7 @@ const queuesPage = ({ additions, lacks }: Project, isHome: boolean) =>
     data: { layout: 'wide' },
     texts: textsOf(additions),
     styles: ['/styles/desk.css', '/styles/overview.css'],
-    scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/queues/main.js'],
+    scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/desk/main.js'],
     links: { ...(!isHome && { '/': 'nav.messages' }), '/desk': 'nav.desk', '/kind': 'nav.kinds', '/docs': 'nav.api' },
     tools: CONNECTION + WHO,
     main: BLOCK,

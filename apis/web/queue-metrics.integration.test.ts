@@ -1,7 +1,7 @@
 import { Registry } from 'prom-client';
 import { expect, test } from 'vitest';
 import { eventually } from '../../test/harness/eventually.ts';
-import { kinds, logger, useQueueLetters } from './queue-letters.fixture.ts';
+import { kinds, logger, useQueueLetters } from './desk/letters.fixture.ts';
 import { exportQueues, nextSeries } from './queue-metrics.ts';
 
 const { pool, addLetters } = useQueueLetters();

@@ -8,7 +8,7 @@ import type { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
 import type { LetterDraft } from '../../apis/web/desk/editor.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { WaitOptions } from '../web-command.ts';
-import { flagsFor } from './foreign-letter.ts';
+import { flagsFor } from '../desk/letter.ts';
 import { jsonIn, type LetterDetails } from './letters.ts';
 import { mistake, noteUnread, readId } from './lists.ts';
 import { type Operation, reportChange } from './operations.ts';

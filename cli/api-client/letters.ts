@@ -18,7 +18,7 @@ import {
   forecastIn,
   foreignFields,
   startOfBody,
-} from './foreign-letter.ts';
+} from '../desk/letter.ts';
 import { list, mistake, noteUnread, type Page, printList } from './lists.ts';
 import { attemptLines, relativeLines, stackLines, queuePositionOf } from './messages.ts';
 import {

@@ -4,7 +4,7 @@ import type { LetterGroup } from '../../apis/web/dead-letters/dead-letters.ts';
 import { sourceOfTitle } from '../../messages/source-title.ts';
 import { listOf } from '../../rabbitmq/hazards/hazard.ts';
 import { isId, type Listed, mistake, readId, readList } from './lists.ts';
-import { readQueues } from './queues.ts';
+import { readQueues } from '../desk/queues.ts';
 import type { Terminal } from './terminal.ts';
 import { ago, type Column, table } from './text.ts';
 

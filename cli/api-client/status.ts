@@ -7,7 +7,7 @@ import type { KindOverview, Overview, Problem, ScheduleOverview, TableOverview }
 import { BLOCKED_COLUMNS, type BlockedGroup, type Lane, LANE_COLUMNS } from './lanes.ts';
 import { mistake, readList } from './lists.ts';
 import { isOpen, type Operation, OPERATION_COLUMNS } from './operations.ts';
-import { QUEUE_COLUMNS, readQueues } from './queues.ts';
+import { QUEUE_COLUMNS, readQueues } from '../desk/queues.ts';
 import { CAUSE_COLUMNS, readCauses, shortId } from './selection.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, duration, fields, moment, number, section, table, wrap } from './text.ts';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Explanation } from '../../apis/web/desk/explanation.ts';
 import { changeLetters } from '../../cli/api-client/changes.ts';
-import { explainLetters } from '../../cli/api-client/explain.ts';
+import { explainLetters } from '../../cli/desk/explain.ts';
 import { exportLetters } from '../../cli/api-client/letters.ts';
 import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { deadLettersOf } from '../../index.ts';

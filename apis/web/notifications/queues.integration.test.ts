@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { type ChannelOptions, configureChannels, slack, webhook } from '../../../messages/channels.ts';
 import { addressOf } from '../../../runtime/lifecycle.ts';
 import { createWebMetrics } from '../metrics.ts';
-import { kinds, logger, STAGING, useQueueLetters } from '../queue-letters.fixture.ts';
+import { kinds, logger, STAGING, useQueueLetters } from '../desk/letters.fixture.ts';
 import { deliverNext } from './deliver.ts';
 import { planNotifications } from './plan.ts';
 import type { HealthCheck, StoredProblem } from './select.ts';

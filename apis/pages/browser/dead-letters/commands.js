@@ -17,7 +17,7 @@ export function withCommands(base, onStarted) {
   base.addTexts(deskTexts);
   const openCommand = onDemand(base, async () => (await import('./operation-dialogs.js')).openCommand);
   const openEdit = onDemand(base, async () => (await import('./operation-dialogs.js')).openEdit);
-  const openForeignEdit = onDemand(base, async () => (await import('./foreign-edit.js')).openForeignEdit);
+  const openForeignEdit = onDemand(base, async () => (await import('../desk/edit.js')).openForeignEdit);
   /** @type {Desk} */
   const page = {
     ...base,

@@ -64,12 +64,12 @@ const queue = startQueue(page, (summary, hasChanged) => {
 });
 
 const chosenQueue = () => filter.current().queue;
-const loadHead = whenLoaded(page, async () => (await import('../queues/head.js')).createQueueHead(page, chosenQueue));
+const loadHead = whenLoaded(page, async () => (await import('../desk/head.js')).createQueueHead(page, chosenQueue));
 /** @type {ReturnType<typeof loadHead>} */
 let ofQueue;
 
 const loadExplanation = whenLoaded(page, async () =>
-  (await import('../queues/explanation.js')).createExplanation(page, filter),
+  (await import('../desk/explanation.js')).createExplanation(page, filter),
 );
 /** @type {ReturnType<typeof loadExplanation>} */
 let explain;

@@ -6,7 +6,7 @@ import { progress, STATE_LOOKS, stateName } from '../view/states.js';
 import { actions, behindButton, releaseButton } from './actions.js';
 import { changes } from './changes.js';
 import { contents, dataAndResult } from './contents.js';
-import { deathsAndSends, foreignFacts, outsideLinks, ownReasons } from './foreign.js';
+import { deathsAndSends, foreignFacts, outsideLinks, ownReasons } from '../desk/letter.js';
 import { queuePositionNote } from './standing.js';
 import { endedBecause, factList, hint, messageTitle, relatives, shownOutcome, stackOf, timeline } from './timeline.js';
 import { waitLinks, waitNote } from './wait.js';

@@ -5,10 +5,10 @@ import { field, openForm } from '../view/forms.js';
 import { foreignText, icon } from '../view/html.js';
 import { parseJson } from '../view/json.js';
 import { ask, whyItFailed } from '../view/request.js';
-import { isRecord } from './message-text.js';
-import { whyNotStarted } from './operation-dialogs.js';
+import { isRecord } from '../dead-letters/message-text.js';
+import { whyNotStarted } from '../dead-letters/operation-dialogs.js';
 
-/** @import { Desk, LetterDetails } from './components.js' */
+/** @import { Desk, LetterDetails } from '../dead-letters/components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/desk/editor.ts').LetterDraft>} Draft */
 
 const CODE = { class: 'code-input', spellcheck: 'false', dir: 'ltr', autocapitalize: 'off' };

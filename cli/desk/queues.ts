@@ -2,9 +2,9 @@
 import type { Queue } from '../../apis/web/desk/queues.ts';
 import { DEATHS } from '../../messages/foreign-death.ts';
 import type { ListOptions } from '../web-command.ts';
-import { type Listed, printList } from './lists.ts';
-import type { Terminal } from './terminal.ts';
-import { ago, type Column, number } from './text.ts';
+import { type Listed, printList } from '../api-client/lists.ts';
+import type { Terminal } from '../api-client/terminal.ts';
+import { ago, type Column, number } from '../api-client/text.ts';
 
 export const QUEUE_COLUMNS: Column<Queue>[] = [
   { title: 'queue', of: ({ queue }) => queue },

@@ -2,13 +2,13 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
-import { saveOrigin, saveVirtualHost } from '../../desk/store/origins.ts';
-import { createCountingPool } from '../../db/destination/pool.ts';
-import type { Pool } from '../../db/pool.ts';
-import { kindsOf } from '../../messages/message-kind.ts';
-import { kindNameIn } from '../../messages/virtual-hosts.ts';
-import { deadLettersOf } from '../../plugins/desk/kind.ts';
-import { createEndput, type TestDatabase } from '../../test/harness/databases.ts';
+import { saveOrigin, saveVirtualHost } from '../../../desk/store/origins.ts';
+import { createCountingPool } from '../../../db/destination/pool.ts';
+import type { Pool } from '../../../db/pool.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
+import { kindNameIn } from '../../../messages/virtual-hosts.ts';
+import { deadLettersOf } from '../../../plugins/desk/kind.ts';
+import { createEndput, type TestDatabase } from '../../../test/harness/databases.ts';
 
 export const logger = pino({ level: 'silent' });
 export const kinds = kindsOf(deadLettersOf('letters', { patterns: ['*.dlq'], virtualHosts: ['*'] }));

@@ -2,7 +2,7 @@
 import { html, nothing } from 'lit-html';
 import { queueLink } from '../view/hash-link.js';
 import { foreignText, icon } from '../view/html.js';
-import { factList } from './timeline.js';
+import { factList } from '../message/timeline.js';
 
 /** @import { Desk, Details, LetterDetails } from '../dead-letters/components.js' */
 

@@ -8,8 +8,8 @@ import { MAX_VALUES } from '../../desk/fields/fields.ts';
 import { openSendOf, SEND_STATES } from '../../messages/letter-facts.ts';
 import { counted } from '../../runtime/progress.ts';
 import { shellWord } from '../../runtime/shell.ts';
-import { awaitedBy, queuePositionOf } from './messages.ts';
-import { type Column, type fields, moment, number, section, table } from './text.ts';
+import { awaitedBy, queuePositionOf } from '../api-client/messages.ts';
+import { type Column, type fields, moment, number, section, table } from '../api-client/text.ts';
 
 type LetterDetails = Static<typeof schemas.LetterDetails>;
 

@@ -2,11 +2,11 @@
 import type { Explanation } from '../../apis/web/desk/explanation.ts';
 import { counted } from '../../runtime/progress.ts';
 import { shellWord } from '../../runtime/shell.ts';
-import { EXIT } from './client.ts';
-import { mistake } from './lists.ts';
-import { type FilterOptions, readFilter } from './selection.ts';
-import type { Terminal } from './terminal.ts';
-import { duration, moment, number, wrap } from './text.ts';
+import { EXIT } from '../api-client/client.ts';
+import { mistake } from '../api-client/lists.ts';
+import { type FilterOptions, readFilter } from '../api-client/selection.ts';
+import type { Terminal } from '../api-client/terminal.ts';
+import { duration, moment, number, wrap } from '../api-client/text.ts';
 
 type Group = Explanation['groups'][number];
 
