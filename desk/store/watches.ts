@@ -1,16 +1,20 @@
-// Moves open sends through their states, one statement for all sends to a queue. Times are epoch milliseconds on the database's clock.
-import type { SendState } from '../../messages/letter-facts.ts';
-import type { Position } from '../../messages/steps.ts';
-import { type Pool, rowsOf } from '../../db/pool.ts';
+// Moves confirmed sends through their states, with one statement for all sends to a queue. Times are epoch milliseconds on the database's clock.
 import { updateOf } from '../../db/destination/messages/change.ts';
 import { endWatch } from '../../db/destination/messages/letter-transitions.ts';
-import { encodeQueue, IS_OPEN, type Send } from './sends.ts';
+import { type Pool, rowsOf } from '../../db/pool.ts';
+import type { SendState } from '../../messages/letter-facts.ts';
+import type { Position } from '../../messages/steps.ts';
+import { decodeQueue, nameOfQueue } from './queues.ts';
+import type { SendKey } from './sends.ts';
 
-/** Identifies the open sends from one dead-letter queue to one queue. `kind` is the name that the kind had when they started. */
+/** Identifies the open sends that go to one queue, and whose deaths we would see in one dead-letter queue. */
 export interface Watch {
+  /** The name that the kind had when the sends started. */
   kind: string;
-  deadLetterQueue: string | undefined;
   queue: string;
+  deadLetterQueue: string | undefined;
+  /** The rows of `queues` for these two. The second is 0 if there is no dead-letter queue. */
+  ids: readonly [queue: number, deadLetterQueue: number];
 }
 
 export type OpenState = Extract<SendState, 'queued' | 'delivered' | 'watching'>;
@@ -24,10 +28,11 @@ export interface FirstSend {
 
 export type OpenWatch = Watch & Partial<Record<OpenState, FirstSend>>;
 
-/** Together with `IS_OPEN`, this order uses the index `letter_sends_open`. */
+// These expressions must match the index `letter_sends_open`.
+const IS_WATCHED = `state in ('queued', 'delivered', 'watching')`;
+const DEAD_LETTER_QUEUE = 'coalesce(dead_letter_queue, 0)';
 const TIME = 'coalesce(watch_until, delivered_at, sent_at)';
-const OF_WATCH = `kind = $1 and dead_letter_queue = $2 and queue = $3`;
-const valuesOf = ({ kind, deadLetterQueue, queue }: Watch) => [kind, encodeQueue(deadLetterQueue), encodeQueue(queue)];
+const OF_WATCH = `queue = $1 and ${DEAD_LETTER_QUEUE} = $2`;
 
 export const epochOf = (time: string): string => `date_part('epoch', ${time}) * 1000`;
 export const timeOf = (parameter: string): string => `to_timestamp(${parameter}::float8 / 1000)`;
@@ -35,32 +40,35 @@ export const timeOf = (parameter: string): string => `to_timestamp(${parameter}:
 /** A canceled canary is watched like any other redrive. */
 const IS_CANARY = `(canary_detour is not null and (select state <> 'cancelled' from ingestion.operations where id = operation) is true)`;
 
-const firstAfter = (condition: string) => `
-  select kind, dead_letter_queue, queue, state, ${TIME} as time, operation, expires_at from ingestion.letter_sends
-   where ${IS_OPEN} and ${condition} order by 1, 2, 3, 4, 5 limit 1`;
+const firstWhere = (condition: string) => `
+  select queue, ${DEAD_LETTER_QUEUE} as dead_letter_queue, state, ${TIME} as time, operation, expires_at from ingestion.letter_sends
+   where ${IS_WATCHED} and ${condition} order by 1, 2, 3, 4 limit 1`;
 
-// This skips through the index, so its cost does not grow with the number of sends.
+// This query skips through the index, so its cost does not grow with the number of sends.
 const OPEN_WATCHES = `
   with recursive firsts as (
-    select first.* from unnest($1::text[]) name cross join lateral (${firstAfter('kind = name')}) first
+    (${firstWhere('true')})
      union all
     select next.* from firsts f cross join lateral (
-      ${firstAfter('kind = f.kind and (dead_letter_queue, queue, state) > (f.dead_letter_queue, f.queue, f.state)')}) next
+      ${firstWhere(`(queue, ${DEAD_LETTER_QUEUE}, state) > (f.queue, f.dead_letter_queue, f.state)`)}) next
   )
-  select ${epochOf('now()')} as now, coalesce(json_agg(json_build_array(kind, dead_letter_queue, queue, state, json_build_object(
-           'time', ${epochOf('time')}, 'operation', operation, 'mayExpire', expires_at is not null))), '[]') as firsts
-    from firsts`;
+  select ${epochOf('now()')} as now, coalesce(json_agg(json_build_object(
+           'kind', q.kind, 'queue', q.name, 'deadLetterQueue', ${nameOfQueue('f.dead_letter_queue')},
+           'ids', array[f.queue, f.dead_letter_queue], 'state', state,
+           'send', json_build_object('time', ${epochOf('time')}, 'operation', operation, 'mayExpire', expires_at is not null))), '[]') as firsts
+    from firsts f cross join lateral (select kind, name from ingestion.queues where id = f.queue limit 1) q
+   where q.kind = any ($1::text[])`;
+
+type First = Omit<Watch, 'deadLetterQueue'> & { deadLetterQueue: string | null; state: OpenState; send: FirstSend };
 
 /** `kinds` are the name and the aliases of a kind. */
 export async function readOpenWatches(pool: Pool, kinds: readonly string[]) {
-  type First = [kind: string, deadLetterQueue: string, queue: string, state: OpenState, send: FirstSend];
   const statement = { name: 'read_open_watches', text: OPEN_WATCHES, values: [kinds] };
   const [{ now, firsts } = { now: NaN, firsts: [] }] = await rowsOf<{ now: number; firsts: First[] }>(pool, statement);
   const watches = new Map<string, OpenWatch>();
-  for (const [kind, from, to, state, send] of firsts) {
-    const key = JSON.stringify([kind, from, to]);
-    const watch = { kind, deadLetterQueue: decodeURIComponent(from) || undefined, queue: decodeURIComponent(to) };
-    watches.set(key, { ...watch, ...watches.get(key), [state]: send });
+  for (const { kind, ids, queue, deadLetterQueue, state, send } of firsts) {
+    const names = { queue: decodeQueue(queue), deadLetterQueue: decodeQueue(deadLetterQueue ?? '') || undefined };
+    watches.set(ids.join(), { kind, ids, ...names, ...watches.get(ids.join()), [state]: send });
   }
   return { now, watches: [...watches.values()] };
 }
@@ -68,16 +76,16 @@ export async function readOpenWatches(pool: Pool, kinds: readonly string[]) {
 /** A statement changes at most this many sends, so that it holds its locks only briefly. */
 export const AT_ONCE = 5_000;
 
-/** Selects the sends in a state whose time is `$4` or earlier. Another consumer may be changing some of them. */
+/** Selects the sends in a state whose time is `$3` or earlier. Another consumer may be changing some of them. */
 const dueIn = (state: OpenState, condition = 'true') => `
-  from ingestion.letter_sends where ${OF_WATCH} and state = '${state}' and ${TIME} <= ${timeOf('$4')} and ${condition}
+  from ingestion.letter_sends where ${OF_WATCH} and state = '${state}' and ${TIME} <= ${timeOf('$3')} and ${condition}
  order by ${TIME} limit ${AT_ONCE}`;
 const updateDue = (set: string, due: string) =>
   `update ingestion.letter_sends set ${set} where ctid = any (array(select ctid ${due} for update skip locked))`;
-const WATCH_TIME = `$5::float8 * interval '1 ms'`;
+const WATCH_TIME = `$4::float8 * interval '1 ms'`;
 
-async function countChanged(pool: Pool, text: string, watch: Watch, ...values: unknown[]): Promise<number> {
-  return (await pool.query(text, [...valuesOf(watch), ...values])).rowCount ?? 0;
+async function countChanged(pool: Pool, text: string, { ids }: Watch, ...values: unknown[]): Promise<number> {
+  return (await pool.query(text, [...ids, ...values])).rowCount ?? 0;
 }
 
 // Once a letter has expired, its absence from the queue proves nothing.
@@ -93,40 +101,32 @@ export const markDelivered = (pool: Pool, watch: Watch, sentBy: number, duration
 
 const FINISH = updateDue(
   `state = 'watching', watch_until = greatest(delivered_at + ${WATCH_TIME}, now() + canary_detour * interval '1 ms')`,
-  dueIn('delivered', `(delivered_at <= ${timeOf('$6')} or not ${IS_CANARY})`),
+  dueIn('delivered', `(delivered_at <= ${timeOf('$5')} or not ${IS_CANARY})`),
 );
 
 /** Starts the watch of the canaries that were delivered by `deliveredBy`, because their service has finished with them. */
 export const markFinished = (pool: Pool, watch: Watch, deliveredBy: number, duration: number): Promise<number> =>
   countChanged(pool, FINISH, watch, Infinity, duration, deliveredBy);
 
-// A letter that still waits at the position of its send is left for later, because its consumer has yet to settle that attempt.
-// If a letter has moved on without its send, the state of the send follows that of the letter.
+/** A send stays open while its letter waits in the same cycle. Otherwise, this is the state in which the send should have ended. */
+const stateAfter = (send: string) => `
+  case when m.cycle > ${send}.cycle or m.state = 'dead' then 'died_again' when m.state = 'discarded' then 'abandoned' else 'not_seen_again' end`;
+
+// This statement locks the messages before their sends, and leaves a locked message for the next round.
 const END = `
-  with due as materialized (select message_id, cycle, origin, attempt ${dueIn('watching')}),
-  before as materialized (
-    select message_id, state, cycle, lane, due_at from ingestion.messages
-     where message_id = any (array(select message_id from due)) order by message_id for update skip locked
-  ), outcomes as materialized (
-    select d.*, b.lane, b.due_at, b.state = 'waiting' and b.cycle = d.cycle as is_waiting,
-           case when b.cycle > d.cycle or b.state = 'dead' then 'died_again' when b.state = 'discarded' then 'abandoned' else 'not_seen_again' end as state
-      from due d join before b using (message_id)
-  ), changed as (
-    ${updateOf(endWatch, 'm.message_id = i.message_id', 'outcomes i')} returning m.message_id, m.source, m.cycle, m.attempt, i.lane, i.due_at
-  ), fallbacks as (
-    delete from ingestion.arrivals where ctid = any (array(
-      select a.ctid from changed c cross join lateral (
-        select ctid from ingestion.arrivals where lane = c.lane collate "C" and at = c.due_at and message_id = c.message_id for update skip locked) a))
+  with outcomes as materialized (
+    select d.*, ${stateAfter('d')} as state from (select message_id, cycle, origin ${dueIn('watching')}) d
+     cross join lateral (select state, cycle from ingestion.messages where message_id = d.message_id for no key update skip locked) m
   ), ended as (
     update ingestion.letter_sends s set state = i.state, ended_at = now() from outcomes i
      where (s.message_id, s.cycle, s.origin) = (i.message_id, i.cycle, i.origin) and s.ended_at is null
-       and (not i.is_waiting or (i.message_id in (select message_id from changed)) is true)
   )
-  select message_id as "messageId", source, cycle, attempt from changed`;
+  ${updateOf(endWatch, 'm.message_id = i.message_id', 'outcomes i')}
+  returning m.message_id as "messageId", m.source, m.cycle, m.attempt`;
 
 /** Ends the sends whose watch was over by the watermark, and resolves with the letters that now count as stored. */
-export const endWatches = (pool: Pool, watch: Watch, watermark: number) =>
-  rowsOf<Position & Record<'messageId' | 'source', string>>(pool, END, [...valuesOf(watch), watermark]);
+export const endWatches = (pool: Pool, { ids }: Watch, watermark: number) =>
+  rowsOf<Position & Record<'messageId' | 'source', string>>(pool, END, [...ids, watermark]);
 
 const EXPOSED = {
   all: 'true',
@@ -141,23 +141,19 @@ export interface Exposure {
   startedBefore: number;
 }
 
-export async function readExposed(pool: Pool, watch: Watch, exposure: Exposure, limit: number): Promise<Send[]> {
-  const rows = await rowsOf<Pick<Send, 'messageId' | 'cycle' | 'origin' | 'attempt'>>(
+export const readExposed = (pool: Pool, { ids }: Watch, exposure: Exposure, limit: number): Promise<SendKey[]> =>
+  rowsOf<SendKey>(
     pool,
-    `select message_id as "messageId", cycle, origin, attempt from ingestion.letter_sends
-      where ${OF_WATCH} and ${IS_OPEN} and started_at < ${timeOf('$4')} and ${EXPOSED[exposure.sends]} limit $5`,
-    [...valuesOf(watch), exposure.startedBefore, limit],
+    `select message_id as "messageId", cycle, origin from ingestion.letter_sends
+      where ${OF_WATCH} and ${IS_WATCHED} and started_at < ${timeOf('$3')} and ${EXPOSED[exposure.sends]} limit $4`,
+    [...ids, exposure.startedBefore, limit],
   );
-  return rows.map((row) => ({ ...row, queue: watch.queue, deadLetterQueue: watch.deadLetterQueue }));
-}
 
 /** Ends the open sends of these letters if the letters have moved on, so that nothing is left to find out. */
 export async function abandonSends(pool: Pool, messageIds: readonly string[]): Promise<void> {
   await pool.query(
-    `update ingestion.letter_sends s
-        set ended_at = now(), state = case when m.cycle > s.cycle or m.state = 'dead' then 'died_again' else 'abandoned' end
-       from ingestion.messages m
-      where s.message_id = any ($1::uuid[]) and m.message_id = s.message_id and s.${IS_OPEN} and (m.state, m.cycle) <> ('waiting', s.cycle)`,
+    `update ingestion.letter_sends s set ended_at = now(), state = ${stateAfter('s')} from ingestion.messages m
+      where s.message_id = any ($1::uuid[]) and m.message_id = s.message_id and s.${IS_WATCHED} and (m.state, m.cycle) <> ('waiting', s.cycle)`,
     [messageIds],
   );
 }

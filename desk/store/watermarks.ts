@@ -1,6 +1,6 @@
 // Consumers share their watermarks, and how far each of them has stored its deliveries. Times are epoch milliseconds on the database's clock.
 import { type Pool, rowsOf } from '../../db/pool.ts';
-import { encodeQueue } from './sends.ts';
+import { decodeQueue, encodeQueue } from './queues.ts';
 import { epochOf, timeOf } from './watches.ts';
 
 export interface Watermark {
@@ -14,32 +14,35 @@ export interface Watermark {
 
 export const NO_WATERMARK: Watermark = { upAt: -Infinity, readUntil: -Infinity, totals: null };
 
-export async function readWatermarks(pool: Pool, kind: string, queues: readonly string[]) {
-  const rows = await rowsOf<Watermark & { queue: string }>(
+/** `kinds` are the name and the aliases of a kind. A queue can have a row under each of them, and the latest one counts. */
+export async function readWatermarks(pool: Pool, kinds: readonly string[], queues: readonly string[]) {
+  const rows = await rowsOf<Watermark & { name: string }>(
     pool,
-    `select queue, ${epochOf('up_at')} as "upAt", ${epochOf('read_until')} as "readUntil",
+    `select name, ${epochOf('up_at')} as "upAt", ${epochOf('read_until')} as "readUntil",
             case when delivered is not null then json_build_object('delivered', delivered, 'fetched', fetched) end as totals
-       from ingestion.watermarks
-      where kind = $1 and queue = any ($2::text[])`,
-    [kind, queues.map((queue) => encodeQueue(queue))],
+       from ingestion.queues where kind = any ($1::text[]) and name = any ($2::text[]) and up_at is not null order by up_at`,
+    [kinds, queues.map(encodeQueue)],
   );
-  return new Map(rows.map(({ queue, ...watermark }) => [decodeURIComponent(queue), watermark]));
+  return new Map(rows.map(({ name, ...watermark }) => [decodeQueue(name), watermark]));
 }
 
-/** Neither time goes back, unless the clock has been set back. */
-export async function saveWatermark(pool: Pool, kind: string, queue: string, { upAt, readUntil, totals }: Watermark) {
-  const later = (name: string) =>
-    `${name} = greatest(excluded.${name}, case when w.${name} <= now() then w.${name} end)`;
+const OF_QUEUE = 'kind = any ($1::text[]) and name = $2';
+
+/** A stored time never goes back, unless the clock has been set back. */
+const later = (column: string, parameter: string) =>
+  `${column} = greatest(${timeOf(parameter)}, case when ${column} <= now() then ${column} end)`;
+
+export async function saveWatermark(pool: Pool, kinds: readonly string[], queue: string, watermark: Watermark) {
+  const { upAt, readUntil, totals } = watermark;
   await pool.query(
-    `insert into ingestion.watermarks as w values ($1, $2, ${timeOf('$3')}, ${timeOf('$4')}, $5, $6)
-         on conflict (kind, queue) do update set ${later('up_at')}, ${later('read_until')}, delivered = $5, fetched = $6`,
-    [kind, encodeQueue(queue), upAt, readUntil, totals?.delivered, totals?.fetched],
+    `update ingestion.queues set ${later('up_at', '$3')}, ${later('read_until', '$4')}, delivered = $5, fetched = $6 where ${OF_QUEUE}`,
+    [kinds, encodeQueue(queue), upAt, readUntil, totals?.delivered, totals?.fetched],
   );
 }
 
-export async function forgetTotals(pool: Pool, kind: string, queue: string): Promise<void> {
-  const text = 'update ingestion.watermarks set delivered = null, fetched = null where kind = $1 and queue = $2';
-  await pool.query(text, [kind, encodeQueue(queue)]);
+export async function forgetTotals(pool: Pool, kinds: readonly string[], queue: string): Promise<void> {
+  const text = `update ingestion.queues set delivered = null, fetched = null where ${OF_QUEUE}`;
+  await pool.query(text, [kinds, encodeQueue(queue)]);
 }
 
 /** A reader that has been silent for this many milliseconds no longer holds up the watermarks of the others. */

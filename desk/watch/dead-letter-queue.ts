@@ -2,6 +2,7 @@
 import { forgetTotals, saveWatermark, READER_TIMEOUT, type Watermark } from '../store/watermarks.ts';
 import type { Exposure } from '../store/watches.ts';
 import type { Pool } from '../../db/pool.ts';
+import { namesOf } from '../../messages/message-kind.ts';
 import { describeOutage, outageOf } from '../../rabbitmq/hazards/failures.ts';
 import { deadLetterRouteOf } from '../../rabbitmq/routing.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
@@ -53,7 +54,7 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
   /** The next queue with this name starts without bindings and totals, which would look like another loss. */
   async function forgetDeleted(): Promise<void> {
     feeders.clear();
-    await forgetTotals(pool, kind.name, name);
+    await forgetTotals(pool, namesOf(kind), name);
   }
 
   /** Finds the queues whose policy, dead-letter exchange or binding has been removed. */
@@ -151,7 +152,7 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
       ...lossesByRoute(queues, round),
     ];
     for (const loss of losses) if (loss) await lose(loss);
-    await saveWatermark(pool, kind.name, name, { upAt: at, readUntil, totals: totalsIn(current) ?? stored.totals });
+    await saveWatermark(pool, namesOf(kind), name, { upAt: at, readUntil, totals: totalsIn(current) ?? stored.totals });
     failedAt = -Infinity;
     return readUntil;
   };

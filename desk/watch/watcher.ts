@@ -5,9 +5,7 @@ import type { DeskContext } from '../context.ts';
 import { noteWaitForQueue } from '../store/sends.ts';
 import { AT_ONCE, endWatches, markDelivered, markFinished, type OpenWatch, readOpenWatches } from '../store/watches.ts';
 import { NO_WATERMARK, READER_TIMEOUT, readWatermarks, removeReader, reportReader } from '../store/watermarks.ts';
-import { queryOf } from '../../db/pool.ts';
 import { namesOf } from '../../messages/message-kind.ts';
-import { type Attempt, newMessage } from '../../messages/message.ts';
 import { shownName } from '../../messages/virtual-hosts.ts';
 import { readUptimes } from '../../rabbitmq/uptimes.ts';
 import { inTime, unlessAborted } from '../../runtime/abort.ts';
@@ -15,6 +13,7 @@ import type { Task } from '../../runtime/tasks.ts';
 import { managementOfQueue, surveyorOf } from '../../rabbitmq/foreign/inspect.ts';
 import type { ReadQueue } from '../../rabbitmq/foreign/queue.ts';
 import type { Tallies } from '../../rabbitmq/foreign/tally.ts';
+import { reportNotSeenAgain } from '../events.ts';
 import { mayHaveExpired } from '../send/timing.ts';
 import { createCounting } from './counting.ts';
 import { followDeadLetterQueue, type Round } from './dead-letter-queue.ts';
@@ -95,21 +94,10 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     });
   }
 
-  /** Listeners and metrics get each letter as a success of the attempt that has sent it. Resolves with the number of letters. */
+  /** Resolves with the number of letters that now count as stored. */
   async function end(watch: OpenWatch, watermark: number): Promise<number> {
     const stored = await endWatches(pool, watch, watermark);
-    const endedAt = new Date();
-    const outcome = { state: 'stored', kind, row: {} } as const;
-    const attempts = stored.map(({ cycle, attempt, ...letter }): Attempt => {
-      const arrived = { ...letter, kind: kind.name, traceparent: undefined, body: () => undefined };
-      return {
-        message: { ...newMessage(arrived), cycle, attempt: attempt - 1 },
-        outcome,
-        endedAt,
-        durationMs: undefined,
-      };
-    });
-    context.onSettled(attempts);
+    reportNotSeenAgain(context, kind, stored);
     return stored.length;
   }
 
@@ -146,18 +134,18 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
       const hasStatistics = round?.survey?.hasStatistics === true;
       for (const [operation, reason] of waitsOf(watch, { now: round?.now ?? 0, duration, hasStatistics })) {
         const queue = shownName(watch.queue, kind);
-        if (!waiting.has(operation)) await noteWaitForQueue(queryOf(pool), operation, queue, reason);
+        if (!waiting.has(operation)) await noteWaitForQueue(pool, operation, queue, reason);
         waiting.set(operation, waiting.get(operation) ?? queue);
       }
     }
     for (const [operation, queue] of noted)
-      if (!waiting.has(operation)) await noteWaitForQueue(queryOf(pool), operation, queue, undefined);
+      if (!waiting.has(operation)) await noteWaitForQueue(pool, operation, queue, undefined);
     noted = waiting;
   }
 
   /** Resolves with the watermark of each dead-letter queue. */
   async function followDeadLetterQueues(names: readonly string[], watches: readonly OpenWatch[], round: Round) {
-    const stored = await readWatermarks(pool, kind.name, names);
+    const stored = await readWatermarks(pool, namesOf(kind), names);
     const follow = (name: string) =>
       deadLetterQueues.get(name) ?? followDeadLetterQueue(pool, read, name, tallies.of(name));
     deadLetterQueues = new Map(names.map((name) => [name, follow(name)]));

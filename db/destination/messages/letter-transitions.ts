@@ -71,12 +71,12 @@ export const retryLetter: Transition<Retried> = {
   body: ({ arrived }) => arrived,
 };
 
-/** Ends the watch of a letter that was sent at the position `(i.cycle, i.attempt)`, and has not died since. That is not an attempt. */
-export const endWatch: Transition<Identified & Pick<Message, 'cycle' | 'attempt'>> = {
+/** Ends the watch of a letter that has not died since the send of its cycle. The send then counts as a successful attempt. */
+export const endWatch: Transition<Identified & Pick<Message, 'cycle'>> = {
   from: ['waiting'],
-  input: CYCLE_AND_ATTEMPT,
-  where: 'm.cycle = i.cycle and m.attempt > i.attempt',
-  set: { state: `'stored'`, ...cleared('due_at', 'failures') },
+  input: { cycle: ['int4', ({ cycle }) => cycle] },
+  where: 'm.cycle = i.cycle',
+  set: { state: `'stored'`, attempt: 'm.attempt + 1', ...cleared('due_at', 'failures', ...Object.keys(ERROR)) },
   notifies: false,
 };
 

@@ -173,9 +173,9 @@ const CASES: Record<string, Case> = {
     unless: [...MOVED, 'erased_cycle = cycle', 'operation = message_id'],
   },
   endWatch: {
-    run: (message) => change(pool, transitions.endWatch, [{ ...message, attempt: 2 }]),
-    changes: { waiting: { ...REVISED, state: 'stored', due_at: null, failures: null } },
-    unless: ['cycle = 3', 'attempt = 2'],
+    run: apply(transitions.endWatch),
+    changes: { waiting: { ...REVISED, ...NO_ERROR, state: 'stored', attempt: 4, due_at: null, failures: null } },
+    unless: ['cycle = 3'],
   },
   returnToDesk: {
     run: (message) => change(pool, transitions.returnToDesk, [{ ...message, error: dead.error }]),
