@@ -4,7 +4,7 @@ import type { DeathOrSend } from '../../apis/web/desk/deaths-and-sends.ts';
 import type { LetterContent, Preview } from '../../apis/web/desk/letter-content.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
-import { MAX_VALUES } from '../../desk/fields/fields.ts';
+import { MAX_VALUES } from '../../messages/fields/fields.ts';
 import { openSendOf, SEND_STATES } from '../../messages/letter-facts.ts';
 import { counted } from '../../runtime/progress.ts';
 import { shellWord } from '../../runtime/shell.ts';

@@ -1,7 +1,7 @@
 // Proposes the conditions that some dead letters have in common: a value, a type, a missing field, a range, or a character in a text.
 import { isPlain } from '../../messages/failure.ts';
-import { type Fields, type FieldValue, isContainer, valuesOf } from '../fields/fields.ts';
-import { isEmpty, numberOf, typeOf, type Where } from '../fields/where.ts';
+import { type Fields, type FieldValue, isContainer, valuesOf } from '../../messages/fields/fields.ts';
+import { isEmpty, numberOf, typeOf, type Where } from '../../messages/fields/where.ts';
 import { MIN_GROUP } from './evidence.ts';
 
 /** In characters. A longer text is not proposed as a value. */

@@ -1,8 +1,8 @@
 // Finds the few conditions that tell dead letters from recovered ones. We never see the healthy traffic of a queue, but the letters whose
 // retry has succeeded are a sample of it. A fault in the content never recovers, so its condition is frequent among the dead and absent there.
 import { isPlain } from '../../messages/failure.ts';
-import type { Fields } from '../fields/fields.ts';
-import { matcherOf, type Where, writeWhere } from '../fields/where.ts';
+import type { Fields } from '../../messages/fields/fields.ts';
+import { matcherOf, type Where, writeWhere } from '../../messages/fields/where.ts';
 import {
   conditionsOn,
   countBy,

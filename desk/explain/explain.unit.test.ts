@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { fieldsIn } from '../fields/fields.ts';
-import { matcherOf, readWhere, writeWhere } from '../fields/where.ts';
+import { fieldsIn } from '../../messages/fields/fields.ts';
+import { matcherOf, readWhere, writeWhere } from '../../messages/fields/where.ts';
 import { roundestBetween } from './candidates.ts';
 import { explain } from './explain.ts';
 import { type Fault, FAULTS, type Line, orderLines, seededRandom } from './order-lines.fixture.ts';

@@ -4,13 +4,13 @@ import { withBodies } from '../../db/destination/dead-letters/bodies.ts';
 import { type Condition, conditionOf } from '../../db/destination/dead-letters/dead-letters.ts';
 import { countUnknownAmong } from '../../db/destination/dead-letters/fates.ts';
 import { type Extent, readExtent, sampleDead, type SampledLetter, sampleNewest, sampleRecovered } from './samples.ts';
-import { scanLetters } from '../fields/scan.ts';
+import { scanLetters } from '../../db/destination/dead-letters/scan.ts';
 import type { Pool } from '../../db/pool.ts';
 import { greatestOf, leastOf, LONGEST_VALUE } from './candidates.ts';
 import { explain, type Group, type Sampled } from './explain.ts';
-import { type Fields, fieldsIn, isWithin } from '../fields/fields.ts';
+import { type Fields, fieldsIn, isWithin } from '../../messages/fields/fields.ts';
 import { viewOf } from '../../messages/fields/view.ts';
-import { matcherOf } from '../fields/where.ts';
+import { matcherOf } from '../../messages/fields/where.ts';
 import { parseJson } from '../../messages/json.ts';
 import { type Kinds, namesOfForeign } from '../../messages/message-kind.ts';
 

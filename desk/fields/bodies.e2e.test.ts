@@ -7,7 +7,7 @@ import type { FilterOptions } from '../../cli/api-client/selection.ts';
 import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { deadLettersOf } from '../../index.ts';
 import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
-import { MAX_VALUES } from './fields.ts';
+import { MAX_VALUES } from '../../messages/fields/fields.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { installedBroker } from '../../test/harness/vhosts.ts';
 import { startSystem } from '../system.fixture.ts';

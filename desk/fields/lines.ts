@@ -6,8 +6,8 @@ import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
 import { folded, isSearched, searchedTextsOf } from '../../messages/fields/search.ts';
 import type { View } from '../../messages/fields/view.ts';
 import type { Hide } from '../../messages/hide.ts';
-import { type Fields, fieldsIn, type FieldValue, isContainer } from './fields.ts';
-import { numberOf, timeOf } from './where.ts';
+import { type Fields, fieldsIn, type FieldValue, isContainer } from '../../messages/fields/fields.ts';
+import { numberOf, timeOf } from '../../messages/fields/where.ts';
 
 /** Raise this whenever the same letter would get other lines, so that the stored ones are rebuilt. */
 export const FORMAT = 1;

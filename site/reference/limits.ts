@@ -19,7 +19,7 @@ import * as body from '../../messages/body.ts';
 import { LONGEST_TITLE } from '../../messages/content.ts';
 import { LONGEST_DELAY, LONGEST_MESSAGE, LONGEST_STACK, MAX_TIME_AHEAD } from '../../messages/failure.ts';
 import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
-import { LONGEST_FIELD, MAX_VALUES } from '../../desk/fields/fields.ts';
+import { LONGEST_FIELD, MAX_VALUES } from '../../messages/fields/fields.ts';
 import { MAX_FOLLOW_UPS, MAX_MEBIBYTES } from '../../messages/follow-ups.ts';
 import { MAX_HELD_LETTERS } from '../../messages/foreign-death.ts';
 import { DEEPEST_DATA } from '../../messages/incoming.ts';

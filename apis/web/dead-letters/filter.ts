@@ -1,11 +1,11 @@
 // The dead-letter filter shared by list routes and operations.
 import Type, { type Static } from 'typebox';
 import type { Condition, DeadLetterFilter, LetterOrder } from '../../../db/destination/dead-letters/dead-letters.ts';
-import { searchLetters } from '../../../desk/fields/scan.ts';
+import { searchLetters } from '../../../db/destination/dead-letters/scan.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { isPlain } from '../../../messages/failure.ts';
 import { wantedOf } from '../../../messages/fields/search.ts';
-import { readWhere, TESTS, type Where, WhereError } from '../../../desk/fields/where.ts';
+import { readWhere, TESTS, type Where, WhereError } from '../../../messages/fields/where.ts';
 import { DEATHS, type ForeignDeath } from '../../../messages/foreign-death.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';

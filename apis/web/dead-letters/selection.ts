@@ -5,7 +5,7 @@ import { TAKES } from '../../../db/destination/dead-letters/operations.ts';
 import { countLeftOut, findPreview } from '../../../db/destination/dead-letters/previews.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { readWhere } from '../../../desk/fields/where.ts';
+import { readWhere } from '../../../messages/fields/where.ts';
 import { type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { counted } from '../../../runtime/progress.ts';

@@ -1,6 +1,6 @@
 import pLimit from 'p-limit';
 import Type, { type Static } from 'typebox';
-import { writeWhere } from '../../../desk/fields/where.ts';
+import { writeWhere } from '../../../messages/fields/where.ts';
 import { follow } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';

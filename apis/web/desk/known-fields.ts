@@ -5,9 +5,9 @@ import type { Condition } from '../../../db/destination/dead-letters/dead-letter
 import { sampleNewest, scanAllLetters } from '../../../desk/explain/samples.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { isCredentialName } from '../../../messages/credentials.ts';
-import { fieldsIn, isHiddenBy } from '../../../desk/fields/fields.ts';
+import { fieldsIn, isHiddenBy } from '../../../messages/fields/fields.ts';
 import { type Named, PROPERTY_FIELDS, viewOf } from '../../../messages/fields/view.ts';
-import type { Where } from '../../../desk/fields/where.ts';
+import type { Where } from '../../../messages/fields/where.ts';
 import { parseJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';

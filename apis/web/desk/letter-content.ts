@@ -4,7 +4,7 @@ import { readLetterBodies } from '../../../db/destination/dead-letters/bodies.ts
 import { type DeadLetterRow, MAX_SHOWN_BYTES } from '../../../db/destination/dead-letters/dead-letters.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { type LetterBody, MAX_UNPACKED_BYTES } from '../../../messages/fields/body.ts';
-import { hasTooManyValues, MAX_VALUES } from '../../../desk/fields/fields.ts';
+import { hasTooManyValues, MAX_VALUES } from '../../../messages/fields/fields.ts';
 import { linksOf } from '../../../desk/fields/links.ts';
 import { jsonTextOf, type Named, type View, viewOf } from '../../../messages/fields/view.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { parseJson } from '../../messages/json.ts';
+import { parseJson } from '../json.ts';
 import { fieldsIn, MAX_VALUES } from './fields.ts';
-import { faultOfLink, linksOf } from './links.ts';
-import { type View, viewOf } from '../../messages/fields/view.ts';
+import { faultOfLink, linksOf } from '../../desk/fields/links.ts';
+import { type View, viewOf } from './view.ts';
 import { matcherOf, readWhere, writeWhere } from './where.ts';
 
 const viewWith = (json: string, more: Partial<View> = {}): View => ({

@@ -1,14 +1,14 @@
 // Searches and filters dead letters by their content. The database only rules out what it can, and `messages/fields` decides.
-import { fieldsIn, isOfBody, MAX_VALUES } from './fields.ts';
-import { matchOf, type Wanted } from '../../messages/fields/search.ts';
-import { viewOf } from '../../messages/fields/view.ts';
-import { matcherOf, type Where, wordsOf } from './where.ts';
-import { parseJson } from '../../messages/json.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
-import { type Pool, rowsOf } from '../../db/pool.ts';
-import { ifMayContain, mayShow } from '../../db/destination/messages/text-filter.ts';
-import { microsecondsOf } from '../../db/destination/scheduler/listed.ts';
-import { SMALL_BODY, withBodies } from '../../db/destination/dead-letters/bodies.ts';
+import { fieldsIn, isOfBody, MAX_VALUES } from '../../../messages/fields/fields.ts';
+import { matchOf, type Wanted } from '../../../messages/fields/search.ts';
+import { viewOf } from '../../../messages/fields/view.ts';
+import { matcherOf, type Where, wordsOf } from '../../../messages/fields/where.ts';
+import { parseJson } from '../../../messages/json.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+import { ifMayContain, mayShow } from '../messages/text-filter.ts';
+import { microsecondsOf } from '../scheduler/listed.ts';
+import { SMALL_BODY, withBodies } from './bodies.ts';
 import {
   type Condition,
   conditionOf,
@@ -16,7 +16,7 @@ import {
   type LetterOrder,
   type LetterPlace,
   pageOfLetters,
-} from '../../db/destination/dead-letters/dead-letters.ts';
+} from './dead-letters.ts';
 
 const LETTERS_AT_ONCE = 2_000;
 

@@ -1,8 +1,8 @@
 // The fields of a letter: its routing key, its properties, its headers and the paths of its body, without the hidden ones.
-import { unescaped } from '../../messages/find-values.ts';
-import { HIDDEN, type Hide } from '../../messages/hide.ts';
-import { hasLongNumbers } from '../../messages/json.ts';
-import type { View } from '../../messages/fields/view.ts';
+import { unescaped } from '../find-values.ts';
+import { HIDDEN, type Hide } from '../hide.ts';
+import { hasLongNumbers } from '../json.ts';
+import type { View } from './view.ts';
 
 /** A body with more values than this has no fields. */
 export const MAX_VALUES = 10_000;
