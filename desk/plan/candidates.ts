@@ -14,7 +14,7 @@ export interface Candidate {
   from: string[];
 }
 
-/** Lists the queues that are not ours, and which of them get dead letters from which others. */
+/** Lists the queues of other programs. `fed` has those that receive dead letters, each with the queues that feed it. */
 export function queuesIn(survey: Survey): { queues: SurveyedQueue[]; fed: Candidate[] } {
   const isOwn = ownQueuesIn(survey);
   const queues = [...survey.queues.values()]
@@ -29,8 +29,9 @@ export function queuesIn(survey: Survey): { queues: SurveyedQueue[]; fed: Candid
 }
 
 /**
- * An installation with a broker marks its virtual host with an exchange that has its prefix. A desk that has left its broker may have left
- * its queues behind, so the prefix of its marker counts, too. Without a prefix, their names could be those of another program.
+ * Returns a function that recognizes the queues of any installation of this package. Each installation declares a marker exchange that
+ * begins with its prefix, so the markers show which prefixes are in use. A desk's marker only counts if it has a prefix, because unprefixed
+ * names could belong to another program.
  */
 export function ownQueuesIn({ exchanges }: Survey): (name: string) => boolean {
   const prefixes = [...exchanges.keys()].flatMap((name) =>
@@ -40,14 +41,17 @@ export function ownQueuesIn({ exchanges }: Survey): (name: string) => boolean {
 }
 
 /**
- * A delay queue dead-letters to its service. This keeps the obvious cases out of the plan, where each would be a needless question. The
- * delay queue's messages may have their own TTL, or the service may be down, so two of three signs are enough.
+ * A delay queue dead-letters to a service's queue, which then looks like a dead-letter queue. Recognizing the obvious cases saves the
+ * operator needless questions. Two of the three signs are enough, because the TTL may be set on the messages, or the service may be down.
  */
 const isDelayFor = (feeder: SurveyedQueue, queue: SurveyedQueue): boolean =>
   !isServed(feeder) &&
   [feeder.ttl !== undefined, isServed(queue), queue.deadLettering !== undefined].filter(Boolean).length >= 2;
 
-/** The survey cannot show that a program fills a queue with its failed messages, so such a queue needs a convention or its exact name. */
+/**
+ * Lists the queues that others dead-letter to, and the error queues that the patterns match. The survey cannot show that a program
+ * publishes its failed messages to a queue, so an error queue needs a conventional name, or a pattern that is its exact name.
+ */
 export function candidatesIn(survey: Survey, patterns: readonly string[]): Candidate[] {
   const { queues, fed } = queuesIn(survey);
   const named = patterns.flatMap((name) => survey.queues.get(name) ?? []);
@@ -68,14 +72,17 @@ export function candidatesIn(survey: Survey, patterns: readonly string[]): Candi
 
 export const isShared = ({ isExclusive, type }: SurveyedQueue): boolean => !isExclusive && type !== 'stream';
 
-/** A service consumes its own queue, or declares it with a dead-letter exchange. A policy may give one to an error queue, too. */
+/**
+ * Whether the queue looks like a service's own: it has a consumer, or was declared with a dead-letter exchange. An exchange from a policy
+ * does not count, because a policy may also cover error queues.
+ */
 const isNamedByMistake = (queue: SurveyedQueue): boolean =>
   isServed(queue) || queue.deadLettering?.exchange !== queue.policy?.definition['dead-letter-exchange'];
 
 export const unmatchedIn = (candidates: readonly Pick<Candidate, 'queue'>[], patterns: readonly string[]): string[] =>
   patterns.filter((pattern) => !candidates.some(({ queue }) => matchesPattern(pattern, queue.name)));
 
-/** The queues that an operator can send a letter to, which are not ours and hold no dead letters. */
+/** Lists the queues to which an operator can send a letter. That excludes our own queues and all dead-letter queues. */
 export function targetsIn(survey: Survey | undefined): string[] {
   if (!survey) return [];
   const { queues, fed } = queuesIn(survey);

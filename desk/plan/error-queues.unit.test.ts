@@ -19,11 +19,11 @@ test.each([
   ['*.failed', 'orders.failed', true],
   ['orders.*', 'orders.failed', false],
   ['orders*', 'orders', false],
-])('whether the pattern %s takes %s, to which no queue dead-letters', (pattern, queue, expected) => {
+])('the pattern %s takes the queue %s, which no queue feeds: %s', (pattern, queue, expected) => {
   expect(isTaken(pattern, { [queue]: {} })).toBe(expected);
 });
 
-test('a pattern for error queues leaves one that a program reads, or has read', () => {
+test('a pattern does not take an error queue that another program reads or has read', () => {
   expect(isTaken('*_error', { log_error: { consumers: 1 } })).toBe(false);
   expect(isTaken('*_error', { log_error: {} }, { log_error: { readerSeenAgo: 1e9 } })).toBe(false);
   expect(isTaken('*_error', { log_error: { listed: { message_stats: { deliver: 5, ack: 5 } } } })).toBe(false);

@@ -1,4 +1,4 @@
-// Works out what we have seen of a queue's readers, from the survey, the counts of AMQP, and what we have stored.
+// Decides whether another program reads a queue. It combines the survey, the counts from AMQP, and what we have stored earlier.
 import type { GivenBackQueue } from '../store/given-back-queues.ts';
 import type { SeenQueue } from '../store/seen-queues.ts';
 import { isOurs } from '../../rabbitmq/hazards/hazard.ts';
@@ -24,7 +24,7 @@ export interface Evidence {
   dead: number;
   /** How many of those have no record of a death. */
   neverDied: number;
-  /** Its ready messages. Undefined if nothing counts them. */
+  /** The number of ready messages. Undefined if neither the survey nor AMQP counts them. */
   ready: number | undefined;
 }
 
@@ -42,23 +42,30 @@ export interface Sources extends Pick<Evidence, 'isTaken' | 'givenBack' | 'dead'
 
 /** An operator who looks into an empty queue polls it, too, but only a few times. */
 const POLLS_OF_OPERATOR = 4;
-/** We have seen a poller once its polls have shown in this many surveys, or have reached this number, within `POLL_WINDOW` milliseconds. */
+/**
+ * A program counts as a poller once its polls have shown in this many surveys, or have reached this number, within `POLL_WINDOW`
+ * milliseconds.
+ */
 const POLLER = { surveys: 4, polls: 15 };
 const POLL_WINDOW = 3_600_000;
 
 /** The polls that have found a queue empty since we began to count. Times are values of `performance.now()`. */
 export interface Polls {
   since: number;
-  /** When the last survey began, and its running total of the deliveries to consumers. */
+  /** The time at which the last survey began. */
   surveyedAt: number;
+  /** The running total of deliveries to consumers in the last survey. */
   delivered: number | undefined;
-  /** The running total in the last survey. Undefined if that lacked it, so that a gap in the statistics does not look like a rise. */
+  /**
+   * The running total of empty polls in the last survey. Undefined if it was missing, so that a gap in the statistics does not look like a
+   * rise.
+   */
   total: number | undefined;
   polls: number;
   surveys: number;
 }
 
-/** Call this once for each survey, and pass in the `polls` that it has returned for the previous one. */
+/** Returns the evidence about one queue. Call this once for each survey, and pass the `polls` of the previous call as `before`. */
 export function weigh(
   queue: SurveyedQueue,
   sources: Sources,
@@ -67,14 +74,14 @@ export function weigh(
 ): { evidence: Evidence; polls: Polls } {
   const { consumers: tags = [], statistics } = queue;
   const { stored, counted, isTaken, givenBack, dead, neverDied } = sources;
-  // A survey shows what has happened since the previous one, which can be long ago after an outage.
+  // A survey covers the time since the previous one, which can be long after an outage. Any read of ours in that time may show in it.
   const wasAnnounced = (stored?.oursUntil ?? -Infinity) > (before?.surveyedAt ?? takenAt);
   const mayCountUs = wasAnnounced || tags.some(isOurs);
   const hasNamedConsumer = tags.some((tag) => tag !== HIDDEN_CONSUMER && !isOurs(tag));
   // A quorum queue counts each polled message as a consumer until it is acknowledged.
   const holdsPolled = queue.type === 'quorum' && hasAnnounced(stored) && Number(statistics?.unacknowledged) > 0;
   const hasNamelessConsumer = !mayCountUs && (tags.length > 0 || Number(counted?.consumers) > 0 || holdsPolled);
-  // A desk's connection can hang for any length of time, but it then gets no new deliveries.
+  // RabbitMQ may count a desk's hanging connection as a consumer for any length of time, but such a consumer gets no new deliveries.
   const getsDeliveries = tags.length > 0 && Number(statistics?.delivered) > Number(before?.delivered);
   const mayBeDesk = (hasAnnounced(stored) || sources.hasRival) && !getsDeliveries;
 
@@ -115,7 +122,7 @@ export const hasAnnounced = (stored: SeenQueue | undefined): boolean => typeof s
 function showsUse(queue: SurveyedQueue, { stored, wasReadByDesk }: Sources): boolean {
   const { delivered = 0, finished = 0, emptyPolls = 0 } = queue.statistics ?? {};
   if (!wasReadByDesk) return delivered > 0 || finished > 0 || emptyPolls > POLLS_OF_OPERATOR;
-  // A pattern only polls, unless the queue has a single active consumer. So deliveries to a consumer were to another program.
+  // For a pattern, we only subscribe to queues with a single active consumer. In other queues, any delivery went to another program.
   const mayHaveSubscribed = hasAnnounced(stored) || queue.hasSingleActiveConsumer === true;
   return delivered > 0 && !mayHaveSubscribed;
 }

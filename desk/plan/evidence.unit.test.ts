@@ -32,7 +32,7 @@ test.each<[situation: string, totals: (number | undefined)[], Known, isReader: b
   expect(afterPolls(totals, known)).toMatchObject({ readerSeenAgo: isReader ? 0 : undefined, mayBePolled });
 });
 
-test('the looks of operators do not add up over days', () => {
+test('occasional polls by operators do not add up to a reader', () => {
   expect(afterPolls([0, 1, 2, 3, 4, 5, 6], TAKEN, 86_400_000)?.readerSeenAgo).toBeUndefined();
 });
 

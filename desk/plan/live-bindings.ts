@@ -1,4 +1,4 @@
-// Finds bindings that bring a queue messages which have not died. It is a pure function of the survey.
+// Finds the bindings through which a queue also gets live messages, which have not died. It is a pure function of the survey.
 import { feedersOf } from '../../rabbitmq/dead-lettering.ts';
 import { isServed } from '../../rabbitmq/hazards/hazard.ts';
 import { isRedriveExchange } from '../../rabbitmq/redrive-exchange.ts';
@@ -6,7 +6,10 @@ import { routeOf } from '../../rabbitmq/routing.ts';
 import type { Binding, Survey, SurveyedQueue } from '../../rabbitmq/survey.ts';
 import { overlapOf } from '../../rabbitmq/topic-overlap.ts';
 
-/** The routing keys that dead letters can have in one exchange. Most are literal, and a set finds those among thousands. */
+/**
+ * The routing keys that dead letters can have in one exchange. Literal keys are separate from patterns, because there can be thousands of
+ * them, and a set finds them quickly.
+ */
 interface DeathKeys {
   literals: Set<string>;
   patterns: Set<string>;
@@ -29,7 +32,7 @@ function exchangesFrom(survey: Survey, first: string): Set<string> {
   return names;
 }
 
-/** Maps each exchange to the keys with which the deaths of the queue's feeders can pass it. */
+/** Maps each exchange to the routing keys that dead letters have when they pass through it on their way to this queue. */
 function deathKeysFor(survey: Survey, queue: string): Map<string, DeathKeys> {
   const keysByFirstExchange = new Map<string, string[]>();
   for (const { name, deadLettering, bindings } of new Set(feedersOf(survey, queue).map(([feeder]) => feeder))) {
@@ -106,8 +109,8 @@ function bindingsToward(survey: Survey, queue: SurveyedQueue): Set<Binding> {
 }
 
 /**
- * Returns a binding that no death can use, but whose messages reach the queue. It either leads to the queue, or it leads to a service
- * with a key that one of the queue's wildcards matches, too.
+ * Returns a binding that brings live messages to the queue, because no dead letter can have its routing key. The binding either leads to
+ * the queue itself, or to a service's queue with a key that one of this queue's wildcards also matches.
  */
 export function liveBindingOf(survey: Survey, queue: SurveyedQueue): Binding | undefined {
   const deathKeys = deathKeysFor(survey, queue.name);

@@ -17,27 +17,30 @@ const binding = (exchange: string, key: string, queue: string): Bindings => [[ex
 const TOPICS = { bus: 'topic', dlx: 'topic' };
 const SERVICE = binding('bus', 'paid.*', 'a');
 
-test.each(['paid.eu', '*.eu', '#', 'a'])('a death that keeps its routing key can use the binding %s', (key) => {
-  expect(liveKeyOf(TOPICS, [...SERVICE, ...binding('dlx', key, 'x')])).toBeUndefined();
-});
+test.each(['paid.eu', '*.eu', '#', 'a'])(
+  'the binding %s is not live if dead letters keep a routing key that it matches',
+  (key) => {
+    expect(liveKeyOf(TOPICS, [...SERVICE, ...binding('dlx', key, 'x')])).toBeUndefined();
+  },
+);
 
-test('a death cannot use a key that its queue never gets', () => {
+test("a binding is live if the service's queue never gets its routing key", () => {
   expect(liveKeyOf(TOPICS, [...SERVICE, ...binding('dlx', 'paid.*', 'x'), ...binding('dlx', 'sent', 'x')])).toBe(
     'sent',
   );
 });
 
-test('a death can have any key if its queue is bound to a fanout exchange', () => {
+test("no routing key is live if the service's queue is bound to a fanout exchange", () => {
   const bindings = [...binding('bus', '', 'a'), ...binding('dlx', 'one', 'x'), ...binding('dlx', 'two', 'x')];
   expect(liveKeyOf({ bus: 'fanout', dlx: 'direct' }, bindings)).toBeUndefined();
 });
 
-test("a queue's own dead-letter exchange does not explain its bindings", () => {
+test("a binding is live even if the queue's own dead letters would use it", () => {
   const bindings = [...SERVICE, ...binding('dlx', 'paid.*', 'x'), ...binding('dlx', 'sent', 'x')];
   expect(liveKeyOf(TOPICS, bindings, [], { 'dead-letter-exchange': 'dlx' })).toBe('sent');
 });
 
-test('deaths may pass several exchanges', () => {
+test('a binding is not live if dead letters reach it through several exchanges', () => {
   const bindings = [...SERVICE, ...binding('all', '', 'x')];
   expect(liveKeyOf({ ...TOPICS, all: 'fanout' }, bindings, binding('dlx', '#', 'all'))).toBeUndefined();
 });

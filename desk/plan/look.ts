@@ -1,4 +1,4 @@
-// Lets a command look at a virtual host, and explains why it cannot.
+// Connects a command to a virtual host and surveys it, or explains why that fails.
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import type { Pool } from '../../db/pool.ts';
 import { explainBrokerError } from '../../rabbitmq/connection-errors.ts';
@@ -24,11 +24,11 @@ import { loginIn } from '../../runtime/url-login.ts';
 import { managementOfQueue } from '../../rabbitmq/foreign/inspect.ts';
 import { brokerUrlOf, type Place, virtualHostNameOf } from '../../rabbitmq/foreign/queue.ts';
 
-/** One look at a virtual host. */
+/** A connection to a virtual host, and a survey of it. */
 export interface Look {
   env: NodeJS.ProcessEnv;
   rabbitmq: BrokerSettings;
-  /** Its decoded name. */
+  /** The decoded name of the virtual host. */
   virtualHost: string;
   place: Place;
   survey: Survey;
@@ -89,7 +89,7 @@ export async function withSurvey<T>(
   const place = { url: undefined, virtualHost: virtualHost === homeOf(rabbitmq) ? undefined : virtualHost };
   const url = brokerUrlOf(place, rabbitmq);
   const target = targetOf(env, 'RABBITMQ_URL', splitUrls(url)[0] ?? '', 5672);
-  // The health check of our own connections binds a queue, and a look must change nothing.
+  // We connect as a guest, because the health check of our other connections binds a queue, and a survey must change nothing.
   const connection = await openConnection(url, { ...rabbitmq, name: 'desk', isForeign: true }).catch(
     (error: unknown) => {
       if (name !== undefined && isRefusedVirtualHost(error)) throw new ConfigurationError(mayNotEnter(name));

@@ -9,13 +9,13 @@ import { type Fix, fixFor, targetIn } from './policies.ts';
 
 export interface Losses {
   losing: { queue: string; why: string }[];
-  /** The queues whose framework needs something else than a policy. */
+  /** The queues whose framework needs a change to its config instead of a policy. */
   advice: { queue: string; text: string }[];
   /** Null if no policy would help. */
   fix: Fix | null;
 }
 
-/** `queues` are all queues that are not ours. `deadLetterQueues` are those among them that get dead letters, and need no dead-letter exchange. */
+/** `queues` are all queues of other programs. `deadLetterQueues` are those that receive dead letters, so they need no dead-letter exchange. */
 export function lossesIn(
   survey: Survey,
   queues: readonly SurveyedQueue[],

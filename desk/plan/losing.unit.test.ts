@@ -19,7 +19,7 @@ function losses(described: Described, links: Link[] = []) {
   return { ...found, survey, patterns, covered, names: found.losing.map(({ queue }) => queue) };
 }
 
-describe('the patterns', () => {
+describe('the patterns of the proposed policies', () => {
   test.each([
     ['many names', Array.from({ length: 300 }, (_, n) => `payments.invoice-service.events.${n}`)],
     ['names that grow when they are escaped', Array.from({ length: 9 }, (_, n) => `${'.'.repeat(254)}${n}`)],
@@ -63,7 +63,7 @@ describe('error queues', () => {
   });
 });
 
-describe('the queue dead-letters', () => {
+describe('the proposed queue "dead-letters"', () => {
   const polled = { listed: { message_stats: { get_empty_details: { rate: 1 } } } };
 
   test('has to be declared if it is missing', () => {

@@ -15,9 +15,12 @@ import { type EvidenceOf, objectionTo, type Verdict, verdictOf } from './verdict
 /** Describes the queues that a config wants to read in one virtual host. */
 export interface Selection {
   desk: Desk;
-  /** The patterns of all its kinds. */
+  /** The patterns of all kinds in the config. */
   patterns: readonly string[];
-  /** The dead-letter queues that its other kinds name and read. No pattern gets them, or a copy of their letters. */
+  /**
+   * Returns the dead-letter queues that kinds without patterns read. A pattern takes neither these, nor a queue that gets copies of their
+   * letters.
+   */
   namedIn: (survey: Survey) => ReadonlySet<string>;
   /** Whether a kind without patterns names the queue. */
   isNamed: (queue: string) => boolean;
@@ -29,9 +32,9 @@ export interface Selection {
 export interface Match extends Candidate {
   verdict: Verdict;
   evidence: Evidence;
-  /** Whether a pattern is its name. */
+  /** Whether one of the patterns is the queue's exact name. */
   isExact: boolean;
-  /** Whether a pattern for error queues matches it. */
+  /** Whether one of the patterns confirms that it is an error queue. See `namesErrorQueue`. */
   isConventional: boolean;
   /** Set if the verdict keeps us from reading it. */
   objection: Hazard | undefined;
@@ -61,7 +64,8 @@ export function matchesIn(survey: Survey, selection: Selection, evidenceOf: Evid
 
   return judged.map((match) => {
     const { name } = match.queue;
-    // An outage must not change which of two queues we choose, so it comes last.
+    // We check for an outage only after the choice. Otherwise, an outage of the chosen queue would make us take one with copies of its
+    // letters.
     const later = obstacleIn(match.hazards)
       ? undefined
       : (ofCopies(survey, name, { desk, isReadInstead: (other) => chosen.has(other) }) ?? outageOf(match));

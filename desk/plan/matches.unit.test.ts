@@ -163,7 +163,7 @@ test("an exact name takes an error queue to which a policy has given a dead-lett
   expect(taken(described, {}, { patterns: ['errors', 'work'] })).toEqual(['errors']);
 });
 
-test('a pattern for error queues leaves one to which we have given back messages that never died', () => {
+test('a pattern does not take an error queue again after we have given it back messages that never died', () => {
   const [described, selection] = [{ queues: { 'a.failed': {} } }, { patterns: ['*.failed'] }];
   expect(taken(described, {}, selection)).toEqual(['a.failed']);
   expect(taken(described, { 'a.failed': GIVEN_BACK }, selection)).toEqual([]);
@@ -178,7 +178,7 @@ test.each(['errors', '*errors'])(
   },
 );
 
-test('a pattern for error queues explains the binding by which a service parks its failures beside its rejections', () => {
+test('a pattern for error queues takes a dead-letter queue to which its service also publishes failed messages', () => {
   const described: Described = {
     queues: { a: { ...to('a.failed'), consumers: 1 }, 'a.failed': {} },
     exchanges: { errors: 'fanout' },
@@ -210,20 +210,20 @@ describe('if one death reaches two queues', () => {
     ],
   };
 
-  test('we take the one that gets more, also with retries, and say why', () => {
+  test('we take the queue that collects from more queues, even with retries', () => {
     expect(taken(described, {}, { retriesOf: () => true })).toEqual(['x.all']);
     expect(match(described)[0]?.obstacle?.text).toContain('reach both billing.dlq and x.all');
   });
 
-  test('an exact name decides', () => {
+  test('we take the queue that a pattern names exactly', () => {
     expect(taken(described, {}, { patterns: ['*', 'mail.dlq'] })).toEqual(['billing.dlq', 'mail.dlq']);
   });
 
-  test('we keep the one that we have taken', () => {
+  test('we keep the queue that we have taken before', () => {
     expect(taken(described, { 'mail.dlq': { isTaken: true } })).toEqual(['billing.dlq', 'mail.dlq']);
   });
 
-  test('a kind that names one of them goes first', () => {
+  test('a pattern does not take one queue if another kind names the other', () => {
     const named = { namedIn: () => new Set(['mail.dlq']), isNamed: (name: string) => name === 'mail.dlq' };
     expect(taken(described, {}, named)).toEqual(['billing.dlq']);
   });
@@ -236,11 +236,11 @@ describe('if one death reaches two queues', () => {
     expect(taken({ ...described, claims: [['other.', 'x.all']] })).toEqual([]);
   });
 
-  test('a hanging connection at the chosen one does not make us take the others', () => {
+  test('a hanging connection at the chosen queue does not make us take the others', () => {
     expect(taken(described, { 'x.all': { isTaken: true, oursUntil: -1, ...counted(1) } })).toEqual([]);
   });
 
-  test('an outage of the chosen one does not make us take the others', () => {
+  test('an outage of the chosen queue does not make us take the others', () => {
     expect(taken({ ...described, queues: { ...described.queues, 'x.all': { listed: { state: 'down' } } } })).toEqual(
       [],
     );

@@ -1,4 +1,4 @@
-// The commands that ask about a kind's virtual host, or change it, without running a consumer.
+// Checks or changes the virtual host that a kind belongs to, for commands that run no consumer.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Origin } from '../store/origins.ts';
 import { isTiedToBroker } from '../../db/destination/recovery/pairing.ts';
@@ -60,7 +60,10 @@ async function refuseTwin(pool: Pool, { survey, connection, rabbitmq }: Look): P
     );
 }
 
-/** A broker that was built from the other's definitions has its markers, too. It only shows as a copy while a desk runs at the original. */
+/**
+ * Refuses a broker that is a copy of the one in use. Imported definitions include our markers, so we can only recognize a copy while a desk
+ * is running, and is not connected to it.
+ */
 async function refuseCopy(origin: Origin | undefined, { rabbitmq }: Look): Promise<void> {
   if (!origin?.isInUse || splitUrls(rabbitmq.url).map(addressIn).includes(origin.host.address)) return;
   if ((await hasOurConsumer(rabbitmq.replication.management)) !== false) return;
@@ -79,13 +82,13 @@ async function hasOurConsumer({ get, vhost }: Management): Promise<boolean | und
       ? listed.map((one) => fieldsOf(fieldsOf(one).client_properties).connection_name)
       : [];
     if (names.some((name) => String(name).startsWith('consumer: '))) return true;
-    // Our own connection is listed by now, if any is.
+    // The statistics have caught up by now. If they lack even this command's connection, they show no connections at all.
     if (performance.now() > deadline) return names.includes('desk') ? false : undefined;
     await sleep(POLL_INTERVAL);
   }
 }
 
-/** Lets the kind's letters go to the virtual host that it reads now, and resolves with a description of that. */
+/** Allows the kind's letters to be sent to the virtual host that it reads now. Resolves with a description of that virtual host. */
 export async function replaceBroker(pool: Pool, kind: AnyKind, rabbitmq: BrokerAccess): Promise<string> {
   const connection = await connectFor(kind, rabbitmq);
   await replaceOrigin(pool, connection, namesOf(kind)).finally(() => connection.close());

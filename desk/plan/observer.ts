@@ -22,7 +22,7 @@ import { type Evidence, type Polls, weigh } from './evidence.ts';
 import type { Selection } from './matches.ts';
 import type { EvidenceOf } from './verdict.ts';
 
-/** RabbitMQ's counts can include one of our readers for this many milliseconds after we have noted it. */
+/** After we have announced a read, RabbitMQ may count us as a consumer of the queue for this many milliseconds. */
 export const OWN_READING_LASTS = 30_000;
 /** How often to store that a candidate still has its reader, and how often to forget deleted queues, in milliseconds. */
 const REFRESH_INTERVAL = 30_000;
@@ -36,7 +36,7 @@ const NO_EVIDENCE: Evidence = {
 
 interface Options extends Pick<Selection, 'desk' | 'patterns'> {
   place: Place;
-  /** Without a database, only the broker gives evidence. */
+  /** The pool is undefined if there is no database. All evidence then comes from the broker. */
   pool: Pool | undefined;
   stores: boolean;
 }
@@ -46,7 +46,7 @@ export type Count = (queues: readonly string[]) => Promise<ReadonlyMap<string, C
 
 const deadByPool = new WeakMap<Pool, () => Promise<Map<string, DeadFromSource>>>();
 
-/** All virtual hosts share this count. */
+/** Counts the dead letters of each source. The observers of all virtual hosts share one query. */
 function readDead(pool: Pool): Promise<Map<string, DeadFromSource>> {
   const read =
     deadByPool.get(pool) ??
@@ -64,7 +64,10 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
   let countedAt = new Map<string, number>();
   let cleanedAt = -Infinity;
 
-  /** Statistics lag, so they leave only new feeders to count. Without them, we count all queues that matter. */
+  /**
+   * Chooses the queues to count over AMQP. With statistics, we only count each feeder once, because they may not show a new one yet.
+   * Without them, we count all feeders and candidates each time.
+   */
   function chooseToCount(survey: Survey, hasReader: (name: string) => boolean): string[] {
     const candidates = candidatesIn(survey, patterns);
     const feeders = candidates.flatMap(({ from }) => from).filter((name) => !hasReader(name));
@@ -82,7 +85,7 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
 
   async function store(survey: Survey, evidence: Map<string, Evidence>, storedOf: StoredOf, database: Pool) {
     const candidates = new Set(candidatesIn(survey, patterns).map(({ queue }) => queue.name));
-    // Programs declare temporary queues by the thousand.
+    // We store nothing about temporary queues, because programs declare them by the thousand.
     const lasting = [...evidence].filter(([name]) => candidates.has(name) || !isTemporary(survey.queues.get(name)));
     const withReader = lasting.filter(([name, { readerSeenAgo }]) => {
       const storedAgo = storedOf(name)?.readerSeenAgo ?? undefined;
@@ -97,7 +100,10 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
     cleanedAt = survey.takenAt;
   }
 
-  /** A service's protocol only shows while it is connected, and matters only if its queue dead-letters. */
+  /**
+   * Stores which services use AMQP 1.0 or MQTT, because the survey only shows that while they are connected. We skip queues that do not
+   * dead-letter.
+   */
   async function storeProtocols(survey: Survey, stored: ReadonlySet<string>, database: Pool): Promise<void> {
     const idsWhere = (uses: boolean) =>
       [...survey.queues.values()]
@@ -119,7 +125,8 @@ export function createObserver({ desk, patterns, place, pool, stores }: Options)
       typeof storedOf(name)?.readerSeenAgo === 'number' || Boolean(survey.queues.get(name)?.consumers?.length);
     const toCount = chooseToCount(survey, hasReader);
     const counts = toCount.length > 0 ? await count(toCount) : new Map<string, Counts>();
-    // Our readers note themselves before they subscribe, so these rows must be younger than the counts.
+    // Our readers announce themselves in these rows before they subscribe. We read the rows again, so that they explain any consumer of
+    // ours in the counts.
     if (counts.size > 0) storedOf = await readStored();
     const sources = new Set(pool && (await readReceivingSources(pool)));
     const deadBySource = pool && (await readDead(pool));

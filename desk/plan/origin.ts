@@ -1,5 +1,6 @@
-// A letter only returns to the virtual host that it came from. A marker identifies that virtual host, so a new address or a broker with
-// imported definitions counts as the same. Each kind belongs to one virtual host, and only an operator moves it while it holds letters.
+// Ensures that a letter only returns to the virtual host that it came from. We identify a virtual host by a marker exchange, so we still
+// recognize it at a new address, or after its definitions were imported. While a kind has letters, only an operator can move it to another
+// virtual host.
 import { randomUUID } from 'node:crypto';
 import {
   hasBrokerChanged,
@@ -87,7 +88,10 @@ export class WrongVirtualHostError extends ConfigurationError {
   }
 }
 
-/** Two databases with one prefix would take each other's claims for their own, and each would get a part of the letters. The first one stays. */
+/**
+ * Returns an error if a desk with another database has claimed queues under our prefix before us. Each of the two would mistake the other's
+ * claims for its own, and would get only a part of the letters.
+ */
 export async function findTwin(
   database: Database,
   survey: Survey,
@@ -102,7 +106,7 @@ export async function findTwin(
   );
 }
 
-/** Letters that name no virtual host came from the one with which the database was paired. */
+/** Whether letters without a recorded virtual host belong to this connection. They came from the one that the database was paired with. */
 export async function isHomeOfUnrecorded(database: Database, connection: BrokerConnection, holder: Holder) {
   if (!holder.isAtHome) return true;
   const paired = await readMarker(database);
@@ -115,8 +119,8 @@ export const findOrigin = async (database: Database, names: readonly string[]): 
   (await relationExists(database, 'ingestion.letter_origins')) ? readOrigin(database, names) : undefined;
 
 /**
- * Resolves with what the kind's origin is or would become. Its `host` is missing if the kind has to move there. Changes nothing, and
- * rejects with a `WrongVirtualHostError` if the kind must not move.
+ * Resolves with the origin that `settleOrigin` would store, and changes nothing. `host` is missing if the kind is new to this virtual host.
+ * Rejects with a `WrongVirtualHostError` if the kind must stay in another one.
  */
 export async function examineOrigin(database: Database, connection: BrokerConnection, holder: Holder) {
   const { names } = holder;
@@ -128,7 +132,7 @@ export async function examineOrigin(database: Database, connection: BrokerConnec
   return { replaces: [] };
 }
 
-/** Stores where the virtual host is now, and tries to mark it unless it has a marker. */
+/** Stores the current address of the virtual host, and tries to declare its marker if it has none. */
 async function marked(database: Database, connection: BrokerConnection, host: VirtualHost): Promise<VirtualHost> {
   const name = deskMarkerOf(connection.prefix, host.id);
   const marker = host.marker ?? ((await markersOf(connection).declareDeskMarker(name)) ? name : null);
@@ -159,7 +163,7 @@ export const settleOrigin = (pool: Pool, connection: BrokerConnection, holder: H
     return host;
   });
 
-/** Lets all letters of the kind go to the connection's virtual host, wherever they came from. */
+/** Allows all letters of the kind to be sent to the connection's virtual host, wherever they came from. */
 export const replaceOrigin = (pool: Pool, connection: BrokerConnection, names: readonly string[]): Promise<void> =>
   whileLocked(pool, async (client) => {
     const host = await identify(client, connection);

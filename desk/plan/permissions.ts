@@ -21,7 +21,7 @@ function exchangesBefore(survey: Survey, queue: string): Set<string> {
   return found;
 }
 
-/** These releases only count a queue for a user who may configure it. */
+/** These versions of RabbitMQ only count a queue's messages for a user who may configure that queue. */
 const COUNTS_NEED_CONFIGURE = ['4.2.6', '4.3.0'];
 
 export function permissionsFor(
@@ -32,7 +32,7 @@ export function permissionsFor(
   const deadLetterQueues = plan.dead_letter_queues.filter((one) => one.obstacle === null || one.needs_answer);
   const errorQueues = plan.error_queues.filter(({ obstacle }) => obstacle === null);
   const taken = [...deadLetterQueues, ...errorQueues].map(({ queue }) => queue);
-  // No binding shows which programs fill an error queue.
+  // The survey does not show which services publish to an error queue, so a letter from one may have to return to any of them.
   const mayFillErrorQueue = (errorQueues.length > 0 ? queuesIn(survey).queues : []).filter(
     (queue) => !queue.isExclusive && !taken.includes(queue.name) && (isServed(queue) || !isErrorQueue(queue)),
   );

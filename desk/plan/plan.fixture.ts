@@ -6,7 +6,7 @@ import type { EvidenceOf } from './verdict.ts';
 
 export const DESK = { prefix: 'ingestion.', home: '%2F' };
 
-/** Has the facts about a queue that the survey lacks. */
+/** The facts about a queue that a survey does not contain. */
 export type Known = Partial<Omit<Sources, 'stored'> & SeenQueue>;
 
 export function sourcesOf({ readerSeenAgo = null, wasUsed = false, oursUntil = null, ...known }: Known): Sources {
@@ -24,5 +24,5 @@ export const evidenceIn =
     weigh(survey.queues.get(name) ?? { name, type: '', bindings: [] }, sourcesOf(known[name] ?? {}), 0, undefined)
       .evidence;
 
-/** The plan of a first look without a database. */
+/** Returns the plan for a first survey without a database. */
 export const planIn = (survey: Survey) => planOf(survey, selectAll(DESK), evidenceIn(survey));

@@ -1,4 +1,5 @@
-// The plan of a virtual host: what the pattern `*` would do with each queue that gets dead letters, and which queues lose them.
+// Builds the plan of a virtual host. The plan says what the pattern `*` would do with each dead-letter queue, and which queues lose
+// rejected messages.
 import { describeHazard, obstacleIn } from '../../rabbitmq/hazards/hazard.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
 import { errorQueuePatternOf } from '../frameworks/all.ts';
@@ -13,7 +14,7 @@ export interface DeadLetterQueue {
   /** The queues that dead-letter to it. */
   from: string[];
   verdict: Verdict['is'];
-  /** Null if the broker does not count them for us. */
+  /** The number of ready messages, or null if the broker does not count them for us. */
   messages: number | null;
   /** Why we would leave it alone, or null if we can take it. */
   obstacle: string | null;
@@ -23,11 +24,11 @@ export interface DeadLetterQueue {
   notes: string[];
 }
 
-/** A queue that a program seems to fill with its failed messages. It gets no policy, and `*` leaves it. */
+/** A queue to which a program seems to publish its failed messages. We propose no policy for it, and the pattern `*` does not take it. */
 export interface ErrorQueue extends Pick<DeadLetterQueue, 'queue' | 'messages'> {
   /** The value for `--take`: the pattern of its framework, or its name. */
   take: string;
-  /** Why we would leave it alone even then, or null. */
+  /** Why we would leave it alone even with that `--take`, or null. */
   obstacle: string | null;
 }
 

@@ -99,4 +99,4 @@ test.each([
   ['a*b*c', 'a-c', false],
   ['ab*bc', 'abc', false],
   ['a', 'ab', false],
-])('whether %s matches "%s" is %s', (pattern, name, matches) => expect(matchesPattern(pattern, name)).toBe(matches));
+])('the pattern %s matches "%s": %s', (pattern, name, matches) => expect(matchesPattern(pattern, name)).toBe(matches));

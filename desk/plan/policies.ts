@@ -7,7 +7,7 @@ import type { Survey, SurveyedQueue } from '../../rabbitmq/survey.ts';
 export interface Fix {
   /** The dead-letter queue that the policies name. */
   queue: string;
-  /** If false, the operator has to declare that queue before setting the policies. */
+  /** If this is false, the operator has to declare that queue before setting the policies. */
   queue_exists: boolean;
   /** `extends` names the policy whose keys this one repeats. */
   policies: (Pick<Policy, 'name' | 'pattern' | 'apply-to' | 'priority' | 'definition'> & { extends: string | null })[];
@@ -35,17 +35,18 @@ function hasOtherPurpose(survey: Survey, queue: SurveyedQueue, nextName: string)
   if (type !== 'classic' && type !== 'quorum') return true;
   if (isServed(queue) || [queue.isExclusive, queue.isAutoDelete, queue.isTransient].includes(true)) return true;
   if (!deadLettering) return false;
-  // A policy for all queues would give a new queue the same dead-letter exchange, so each plan would ask for yet another queue.
+  // If the exchange comes from a policy for all queues, we accept the queue. A new one would get the same exchange, so each plan would ask
+  // for yet another.
   const isFromPolicy = policy?.definition['dead-letter-exchange'] === deadLettering.exchange;
   return !isFromPolicy || !policiesFor(type, nextName, [policy], [], String(survey.major)).includes(policy);
 }
 
 /**
- * Only one policy applies to a queue, so a new one has to repeat the keys of the one that it outranks. Each names its queues exactly,
- * because a wider pattern would also match the dead-letter queue, and displace the policies of other queues.
+ * RabbitMQ applies only one policy to a queue, so a new policy has to repeat the keys of the one that it outranks. Each new policy names
+ * its queues exactly, because a wider pattern would also match the dead-letter queue, and displace the policies of other queues.
  */
 export function fixFor(survey: Survey, queues: readonly SurveyedQueue[], target: string): Fix | null {
-  // With the lowest priority, any policy that is added later wins, as it would have without ours.
+  // A new policy gets the lowest priority, so that any policy that an operator adds later still applies.
   const lowest = Math.min(0, ...survey.policies.map(({ priority }) => priority)) - 1;
   const taken = new Set(survey.policies.map(({ name }) => name));
   const policies: Fix['policies'] = [];

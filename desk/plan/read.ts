@@ -27,13 +27,14 @@ export async function observeOnce(
   const url = destinationIn(env);
   if (url === undefined) return observe(undefined);
   return withDatabase(url, 'desk: planning', async (pool) => {
-    // Patterns came with this index. A plan needs no database, so it also works while that is unavailable.
+    // A database without this index is too old to hold any evidence. We also go on without one that is unavailable, because a plan needs
+    // none.
     const hasHistory = await relationExists(pool, 'ingestion.messages_dead_by_queue').catch(() => false);
     return observe(hasHistory ? pool : undefined);
   });
 }
 
-/** Fills in the consumers that a survey without statistics lacks, because the advice depends on those of every queue. */
+/** Counts the consumers over AMQP, and adds them to a survey without statistics. The advice depends on the consumers of every queue. */
 async function countConsumers({ survey, connection }: Look): Promise<void> {
   const shared = [...survey.queues.values()].filter(({ isExclusive }) => !isExclusive);
   const { counts } = await countQueues(

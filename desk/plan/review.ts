@@ -1,4 +1,5 @@
-// Shows a web process what the patterns of a kind take and leave. It stores nothing, so it also relies on what the consumers have seen.
+// Tells a web process which queues the patterns of a kind take, and which they leave. It stores nothing, and uses the evidence that
+// consumers have stored.
 import { learnVirtualHosts } from '../store/origins.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
@@ -92,7 +93,7 @@ function createReviewer(
   let last: (Review & { survey: Survey }) | undefined;
 
   async function review(survey: Survey): Promise<Review> {
-    // Statistics lag, but cost no request for each queue.
+    // We prefer the statistics, although they lag, because counting over AMQP takes a request for each queue.
     const evidenceOf = await observe(survey, async (names) =>
       survey.hasStatistics ? new Map() : countOnce(read, rabbitmq, names),
     );
@@ -118,7 +119,7 @@ function createReviewer(
     if (survey && survey !== last?.survey) last = { survey, ...(await review(survey)) };
     const { reports = [], notices = [] } = last ?? {};
     const { virtualHost } = read.queue;
-    // The first surveys of many virtual hosts take turns.
+    // The surveys of many virtual hosts take turns, so a missing first survey is not a problem yet.
     if (error === undefined || (virtualHost !== undefined && error === NO_ANSWER_YET)) return { reports, notices };
     const subject = virtualHost === undefined ? 'the patterns' : `virtual host ${virtualHost}`;
     return { reports: [...reports, unreachable(subject, error)], notices };
@@ -136,7 +137,7 @@ async function countOnce({ queue }: ReadQueue, rabbitmq: BrokerSettings, names: 
  */
 function isExpected({ from, evidence, isExact, isConventional, obstacle }: Match): boolean {
   if (!obstacle || isExact) return true;
-  // We still get each death of a queue that we leave for its copy, and `*` does not ask for error queues.
+  // Two cases need no warning: we read the same letters from another queue, or it is an error queue that only `*` matches.
   return evidence.isTaken && obstacle.topic !== 'copies' && (from.length > 0 || isConventional);
 }
 
@@ -155,7 +156,7 @@ function giveBackRemedy(queue: string, { virtualHost }: Place): string {
   return `To return that queue's messages, stop the desk, and run: order-ingestion desk --give-back ${flags}`;
 }
 
-/** A program that begins to read a taken queue misses the letters that we have stored until we noticed it. */
+/** Reports a program that has begun to read a queue that we had taken. It lacks the letters that we stored before we noticed it. */
 function missedByReader({ queue: { name }, evidence, objection }: Match, place: Place): QueueNotice[] {
   const { dead, neverDied, readerSeenAgo = Infinity } = evidence;
   if (!objection || readerSeenAgo > COURTESY || dead === 0 || neverDied > 0) return [];
@@ -163,7 +164,10 @@ function missedByReader({ queue: { name }, evidence, objection }: Match, place: 
   return [{ is: 'note', text: `${text}. ${giveBackRemedy(name, place)}` }];
 }
 
-/** A program may fill its error queue with messages that have no headers, so this is only a warning if we doubt the queue. */
+/**
+ * Reports letters that have no record of a death. Some programs publish to their error queue without such headers, so we only warn if the
+ * queue may also be a service's own.
+ */
 function neverDied(
   { queue: { name }, verdict, evidence, isExact, from, objection }: Match,
   place: Place,

@@ -1,4 +1,4 @@
-// Says what the kinds of a config want to read in one virtual host.
+// Describes which queues the kinds of a config want to read in one virtual host.
 import { type Desk, rivalOf } from '../../rabbitmq/claims.ts';
 import type { BrokerSettings } from '../../rabbitmq/declare.ts';
 import { byCoverage, chooseAmong } from '../../rabbitmq/hazards/copies.ts';
@@ -15,7 +15,7 @@ export const deskOf = ({ prefix, replication }: BrokerSettings): Desk => ({
   home: replication.management.vhost,
 });
 
-/** The patterns of all kinds compete for the queues, and this returns the share of one kind. */
+/** Returns the matches that belong to this kind. If the patterns of several kinds match a queue, only one of them reads it. */
 export const matchesOfKind = (
   { kind, readerOf }: ReadQueue,
   survey: Survey,
@@ -23,7 +23,7 @@ export const matchesOfKind = (
   evidenceOf: EvidenceOf,
 ): Match[] => matchesIn(survey, selection, evidenceOf).filter(({ queue }) => readerOf(queue.name)?.name === kind.name);
 
-/** Returns what the hazards of a named dead-letter queue need to know about its other readers. */
+/** Describes the other readers of a named dead-letter queue, which we need to find its hazards. */
 export function readersOf(read: ReadQueue, rabbitmq: BrokerSettings, { survey }: View): Reading['readers'] {
   if (!survey || !read.kind.sendsBack) return undefined;
   const { desk, namedIn } = selectionOf(read, rabbitmq);

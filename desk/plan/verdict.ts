@@ -1,4 +1,5 @@
-// Says what a queue is. Silence is not evidence: a queue without a consumer may belong to a service in a deploy.
+// Decides whether a queue is a dead-letter queue or a service's own, or whether we have to ask the operator. The absence of a consumer
+// proves nothing, because the service may be in the middle of a deploy.
 import { waysOutOf } from '../../rabbitmq/dead-lettering.ts';
 import { type Hazard, hazard, listOf } from '../../rabbitmq/hazards/hazard.ts';
 import type { Survey, SurveyedQueue } from '../../rabbitmq/survey.ts';
@@ -12,7 +13,10 @@ export type Verdict = { is: 'dead-letter queue' } | { is: 'ask' | 'service'; why
 
 export type EvidenceOf = (queue: string) => Evidence;
 
-/** `isConventional` says that a pattern for error queues matches it, which explains the bindings by which a program parks its failures. */
+/**
+ * `isConventional` is true if a pattern confirms that this is an error queue. Its other bindings are then expected, because the service
+ * publishes its failed messages through them.
+ */
 export function verdictOf(
   survey: Survey,
   { queue, from }: Candidate,
@@ -49,7 +53,10 @@ export function verdictOf(
   return { is: 'dead-letter queue' };
 }
 
-/** A policy for all queues also gives a dead-letter queue the exchange that feeds it, which leads nowhere else. */
+/**
+ * Whether the queue has a dead-letter exchange of its own. A policy for all queues also gives one to a dead-letter queue, so an exchange
+ * that only leads back to this queue does not count.
+ */
 function passesDeathsOn(survey: Survey, queue: SurveyedQueue): boolean {
   if (!queue.deadLettering) return false;
   const reached = waysOutOf(survey, queue).flatMap(({ route }) => route);
@@ -57,19 +64,23 @@ function passesDeathsOn(survey: Survey, queue: SurveyedQueue): boolean {
 }
 
 function hasHadReader(feeder: SurveyedQueue | undefined, { readerSeenAgo, wasUsed, isTaken }: Evidence): boolean {
-  // A poller that rejects everything leaves no other trace. In a queue with a TTL, it was more likely an operator who looked at it.
+  // A service that polls and rejects every message only shows in the count of fetched messages. A queue with a TTL is probably a delay
+  // queue, so there we attribute that count to an operator.
   const wasFetchedFrom = !isTaken && feeder?.ttl === undefined && Number(feeder?.statistics?.fetched) > 0;
   return readerSeenAgo !== undefined || wasUsed || wasFetchedFrom;
 }
 
-/** A program that has read a queue may only be restarting, so even its exact name takes it only after this many milliseconds. */
+/**
+ * How long we wait before we take a queue that another program has read, in milliseconds. That program may only be restarting, so this also
+ * applies to an exact name.
+ */
 export const COURTESY = 600_000;
 
 export const takeFlagFor = (queue: string): string => `--take ${shellWord(queue)}`;
 
 /**
- * Returns why a verdict keeps us from reading a queue that a pattern matches. `isExact` is true if the pattern is its name, and
- * `isConventional` if it is one for error queues.
+ * Returns why the verdict keeps us from reading a queue that a pattern matches, or undefined if it does not. See `Match` for `isExact` and
+ * `isConventional`.
  */
 export function objectionTo(
   survey: Survey,
@@ -83,7 +94,7 @@ export function objectionTo(
   const hasExchange = passesDeathsOn(survey, queue);
   if (verdict.is === 'ask') {
     const wasTakenByMistake = wasUsed || (neverDied > 0 && (hasExchange || liveBindingOf(survey, queue) !== undefined));
-    // A pattern for error queues answers whether a program fills the queue, but not whether a stopped one reads it.
+    // A pattern for error queues confirms that the queue holds failed messages, but not that it has no reader, which may be stopped.
     const isErrorQueue = isConventional && canCountReaders && !wasUsed && !known.givenBack?.neverDied;
     const isAnswered = from.length === 0 ? isErrorQueue : isTaken && !wasTakenByMistake;
     if (isExact || isAnswered) return undefined;
