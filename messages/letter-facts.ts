@@ -44,13 +44,11 @@ export const SEND_STATES = {
 } as const;
 export type SendState = keyof typeof SEND_STATES;
 
-export const isOpenSend = (state: SendState): boolean => ['sending', 'queued', 'delivered', 'watching'].includes(state);
-
-/** Finds the send that a waiting letter is in the middle of. The letter then waits for evidence, and not for its next attempt. */
-export const openSendOf = <Send extends { cycle: number; origin: SendOrigin; state: SendState }>(
-  letter: { state: string; cycle: number | undefined } | undefined,
+/** Finds the retry or redrive of a waiting letter. Once that is past `due`, the letter waits for evidence, and not for a time. */
+export const currentSendOf = <Send extends { cycle: number; origin: SendOrigin; ended_at: string | null }>(
+  letter: { state: string; cycle: number | undefined },
   sends: readonly Send[] = [],
 ): Send | undefined =>
-  letter?.state === 'waiting'
-    ? sends.find(({ cycle, origin, state }) => cycle === letter.cycle && origin !== 'return' && isOpenSend(state))
+  letter.state === 'waiting'
+    ? sends.find(({ cycle, origin, ended_at: ended }) => cycle === letter.cycle && origin !== 'return' && !ended)
     : undefined;

@@ -121,8 +121,6 @@ export interface KindOptions extends PassedOptions {
   inVirtualHost?: (virtualHost: string) => AnyKind;
   /** @internal Set on a kind from `inVirtualHost`. */
   virtualHost?: string;
-  /** @internal The number of deliveries that another program gets, if that program makes the attempts. */
-  maxDeliveries?: number;
   /** @internal Set if each automatic retry begins a cycle. A new cycle then does not mean that the ID was reused. */
   retriesBeginCycles?: true;
   /** @internal Set if the handler passes on the original bytes, so that parsing cannot round a number. */

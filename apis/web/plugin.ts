@@ -6,12 +6,14 @@ import { pluginsOf } from '../../messages/plugin.ts';
 import type { QueueNotice, QueueReport } from '../../rabbitmq/foreign/report.ts';
 import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
+import type { Task } from '../../runtime/tasks.ts';
 import type { ApiDescription } from '../http/documentation.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import type { PageAdditions } from '../pages/markup.ts';
 import type { Accept } from './accept.ts';
 import type { SourceListing } from './balance/unaccounted.ts';
 import type { LetterEditor } from './desk/editor.ts';
+import type { Audience } from './feed/attempts.ts';
 import type { ListContent } from './feed/messages.ts';
 import type { SignUp } from './access/routes.ts';
 import type { AddedDetails } from './messages/details.ts';
@@ -34,6 +36,8 @@ export interface WebPart {
   pages?(kinds: Kinds): PageAdditions;
   /** Returns a callback that loads the plugin's feed lists, keyed by name. The callback runs whenever the totals change. */
   feed?(pool: Pool): () => Promise<Record<string, ListContent>>;
+  /** Returns a task that shows the feed those attempts of the plugin that have no records. */
+  feedTask?(context: FeedContext): Task;
   details?: AddedDetails;
   totals?: AddedTotals;
   /** Returns the fields that the plugin adds to an attempt in the feed. */
@@ -94,6 +98,8 @@ export interface ReceivingSource {
   by: 'webhook' | 'queue';
   queue?: { name: string; inspect: QueueInspector; sendsBack?: boolean };
 }
+
+export type FeedContext = Audience & Pick<Services, 'pool' | 'maxAttempts'> & Pick<Task, 'isIdle'>;
 
 export interface RouteContext extends Pick<
   Services,

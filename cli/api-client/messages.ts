@@ -1,6 +1,6 @@
 // Finds, shows and changes messages in any state.
 import type { Static } from 'typebox';
-import { openSendOf, SEND_STATES } from '../../messages/letter-facts.ts';
+import { currentSendOf, SEND_STATES } from '../../messages/letter-facts.ts';
 import { titleOfSource } from '../../messages/source-title.ts';
 import { EXIT, WebError } from './client.ts';
 import type { MessageDetails } from '../../apis/web/messages/details.ts';
@@ -8,7 +8,7 @@ import type { TimelineAttempt } from '../../apis/web/messages/timeline.ts';
 import type { JobContent } from '../../apis/web/messages/job.ts';
 import type { Relative, Relatives } from '../../apis/web/messages/relatives.ts';
 import type { FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
-import type { LetterSend } from '../../apis/web/messages/sends.ts';
+import type { LetterSend } from '../../apis/web/desk/sends.ts';
 import type { OpenWait } from '../../apis/web/messages/wait.ts';
 import type { RetriedNow, RunningPage, ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
 import type { QueuePosition } from '../../apis/web/scheduler/queue-position.ts';
@@ -59,15 +59,21 @@ export async function findMessages(
 const stateOf = ({ job, state }: Pick<MessageDetails, 'job' | 'state'>): string =>
   state === 'deleted' && job?.state === 'stored' ? 'stored (row deleted)' : (job?.state ?? state);
 
-/** Says what has to happen before an open send can end. */
+/** Says what has to happen before a send can go on. */
 export function awaitedBy(send: LetterSend | undefined): string | undefined {
   if (!send) return undefined;
   const { state, queue, dead_letter_queue: watched, watch_until: until } = send;
+  if (state === 'due') return awaitedWhileDue(send);
   if (state === 'sending') return 'RabbitMQ to confirm it';
   if (state === 'queued') return `a consumer to take it from queue ${queue ?? ''}`;
   if (state === 'delivered') return `the service of queue ${queue ?? ''} to finish with it`;
   const end = until === null ? 'the end of its watch' : moment(until);
   return watched === null ? end : `another death, until we have read all that reached ${watched} by ${end}`;
+}
+
+function awaitedWhileDue({ origin, due_at: due, why }: LetterSend): string {
+  if (why !== null) return `its ${origin} to start, because ${why}`;
+  return due !== null && Date.parse(due) > Date.now() ? `its ${origin} at ${moment(due)}` : 'our consumer to send it';
 }
 
 const percentOf = (progress: number | null = null) =>
@@ -96,8 +102,9 @@ export async function showMessage({ web, print, note, command, width }: Terminal
     return reduced;
   });
   const { state, job, wait, settled_at: settled, next_attempt_at: due } = message;
-  const open = openSendOf({ state, cycle: message.position?.cycle }, message.sends);
+  const send = currentSendOf({ state, cycle: message.position?.cycle }, message.sends);
   const isSentBack = message.sends !== undefined && state === 'stored';
+  const stateOfSend = send?.state === 'due' ? undefined : send && SEND_STATES[send.state];
   print(message, () => [
     ...fields(
       [
@@ -105,8 +112,8 @@ export async function showMessage({ web, print, note, command, width }: Terminal
         ['kind', message.kind],
         ['source', message.source && titleOfSource(message.source)],
         ['title', message.title],
-        ['state', isSentBack ? 'sent back, and not seen again' : open ? SEND_STATES[open.state] : stateOf(message)],
-        ['waits for', awaitedBy(open)],
+        ['state', isSentBack ? 'sent back, and not seen again' : (stateOfSend ?? stateOf(message))],
+        ['waits for', awaitedBy(send)],
         ['started', job?.started_at && `${moment(job.started_at)} (${ago(job.started_at)})`],
         ['progress', percentOf(job?.progress)],
         ['wait', wait && describeWait(wait)],

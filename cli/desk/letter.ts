@@ -5,10 +5,10 @@ import type { LetterContent, Preview } from '../../apis/web/desk/letter-content.
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
 import { MAX_VALUES } from '../../messages/fields/fields.ts';
-import { openSendOf, SEND_STATES } from '../../messages/letter-facts.ts';
+import { currentSendOf, SEND_STATES } from '../../messages/letter-facts.ts';
 import { counted } from '../../runtime/progress.ts';
 import { shellWord } from '../../runtime/shell.ts';
-import { awaitedBy, queuePositionOf } from '../api-client/messages.ts';
+import { awaitedBy } from '../api-client/messages.ts';
 import { type Column, type fields, moment, number, section, table } from '../api-client/text.ts';
 
 type LetterDetails = Static<typeof schemas.LetterDetails>;
@@ -19,7 +19,6 @@ export function foreignFields({
   received,
   state,
   title,
-  line,
   cycle,
   sends,
 }: LetterDetails): Parameters<typeof fields>[0] {
@@ -37,8 +36,7 @@ export function foreignFields({
     ['ID at the desk', id],
     ['title', title],
     ['state', state === 'stored' ? 'sent back, and not seen again' : state],
-    ['waits for', awaitedBy(openSendOf({ state, cycle }, sends))],
-    ['waits', line?.status === 'held' ? queuePositionOf(line) : null],
+    ['waits for', awaitedBy(currentSendOf({ state, cycle }, sends))],
   ];
 }
 
@@ -100,6 +98,7 @@ const EVENT_NAMES: Record<DeathOrSend['event'], string> = {
   ...FATE_NAMES,
   died: 'died',
   sent: 'sent back',
+  due: 'due',
   sending: 'being sent',
   queued: 'in its queue',
   delivered: 'delivered',

@@ -269,6 +269,7 @@ CREATE TABLE ingestion.letter_sends (
   CONSTRAINT letter_sends_pkey PRIMARY KEY (message_id, cycle, origin)
 );
 CREATE INDEX letter_sends_due ON ingestion.letter_sends USING btree (COALESCE(operation, '00000000-0000-0000-0000-000000000000'::uuid), queue, ( CASE WHEN (operation IS NULL) THEN cycle ELSE 0 END), due_at) WHERE ((state = ANY (ARRAY['due'::text, 'sending'::text])) AND (origin <> 'return'::text));
+CREATE INDEX letter_sends_ended ON ingestion.letter_sends USING btree (ended_at) WHERE (state = ANY (ARRAY['not_seen_again'::text, 'died_again'::text]));
 CREATE INDEX letter_sends_failed ON ingestion.letter_sends USING btree (operation) WHERE (state = ANY (ARRAY['not_sent'::text, 'unknown'::text]));
 CREATE INDEX letter_sends_given_back ON ingestion.letter_sends USING btree (delivery_hash) WHERE (state = 'given_back'::text);
 CREATE INDEX letter_sends_of_retries ON ingestion.letter_sends USING btree (queue, COALESCE(delivered_at, started_at)) WHERE ((origin = 'retry'::text) AND (started_at IS NOT NULL));

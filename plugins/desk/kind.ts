@@ -5,7 +5,7 @@ import type { AnyKind, Kind } from '../../messages/message-kind.ts';
 import { RETRY_GROUP, textOfKey } from '../../messages/placement.ts';
 import type { Plugin } from '../../messages/plugin.ts';
 import { metadataOf, receivedOf } from '../../messages/received.ts';
-import { mostAttemptsIn, retryRulesOf } from '../../messages/retry-rules.ts';
+import { retryRulesOf } from '../../messages/retry-rules.ts';
 import { kindNameIn, shownName } from '../../messages/virtual-hosts.ts';
 import { parseDuration } from '../../runtime/configuration.ts';
 import { withoutUndefined } from '../../runtime/options.ts';
@@ -79,7 +79,7 @@ function kindOf(
     ...(aliases && { aliases: aliases.map(nameHere) }),
     lane: { name: options.name, concurrency: CONCURRENCY },
     retries: ONE_ATTEMPT,
-    ...withoutUndefined({ keep, hide, virtualHost, maxDeliveries: retries && mostAttemptsIn(retries) }),
+    ...withoutUndefined({ keep, hide, virtualHost }),
     retriesBeginCycles: true,
     forwardsBytes: true,
     sharesStatements: true,

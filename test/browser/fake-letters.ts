@@ -10,7 +10,7 @@ import {
   LetterSummary,
   type LetterGroup,
 } from '../../apis/web/dead-letters/dead-letters.ts';
-import { deathsAndSendsOf } from '../../apis/web/desk/deaths-and-sends.ts';
+import { historyOfLetter } from '../../apis/web/desk/history.ts';
 import { type LetterFilter } from '../../apis/web/dead-letters/filter.ts';
 import { LetterDetails, type Letter } from '../../apis/web/dead-letters/letter.ts';
 import { MessageDetails } from '../../apis/web/messages/details.ts';
@@ -101,6 +101,14 @@ export function fakeLetter(of: Partial<ListedLetter> & { minutesAgo?: number; pr
     ifRedriven: 'dead',
     ...given,
   };
+}
+
+/** Makes the history of another program's letter from its sends, and from the attempts in which it died. */
+function historyOf({ state, cycle, timeline, sends = [] }: MadeUpLetter) {
+  const deaths = timeline.flatMap(({ cycle: of, outcome, at, error }) =>
+    outcome === 'dead' && at && error ? { cycle: of, died_at: at, error: error.message } : [],
+  );
+  return historyOfLetter({ state, cycle }, { deaths, sends }, Date.now());
 }
 
 /** 120 dead letters with three causes. */
@@ -230,6 +238,7 @@ export function registerMadeUpLetters(app: HttpServer, state: MadeUpDesk): void 
         error: error_kind === null ? null : { kind: error_kind, message: error_message ?? '' },
         job: fakeJob(now === 'deleted' ? 'stored' : now),
         actions: now === 'dead' ? ['redrive', 'discard'] : now === 'discarded' ? ['restore'] : [],
+        ...(letter.sends && historyOf(letter)),
       };
     },
   );
@@ -245,6 +254,6 @@ export function registerMadeUpLetters(app: HttpServer, state: MadeUpDesk): void 
       return { ...before, history: letter.history };
     }
     told.set(id, structuredClone(letter));
-    return letter.sends_back ? { ...letter, deaths_and_sends: deathsAndSendsOf(letter) } : letter;
+    return letter.sends_back ? { ...letter, deaths_and_sends: historyOf(letter).deaths_and_sends } : letter;
   });
 }

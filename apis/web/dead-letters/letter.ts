@@ -8,7 +8,6 @@ import { readTrail } from '../../../db/destination/messages/failures.ts';
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { fieldsOf, MAX_BODY_BYTES } from '../../../messages/body.ts';
 import { maskOfMessage } from '../../../messages/content.ts';
-import { SEND_STATES } from '../../../messages/letter-facts.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { inTime } from '../../../runtime/abort.ts';
@@ -31,13 +30,14 @@ import {
 import { messageDetails, readHistory } from '../messages/details.ts';
 import { TimelineAttempt } from '../messages/timeline.ts';
 import { readRelatives, Relatives } from '../messages/relatives.ts';
-import { meaningsOf, readShownSends, Sends } from '../messages/sends.ts';
 import { foreignLettersIn } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
-import { deathsAndSendsOf } from '../desk/deaths-and-sends.ts';
+import { DeathOrSend } from '../desk/deaths-and-sends.ts';
+import { readLetterHistory } from '../desk/history.ts';
+import { Sends } from '../desk/sends.ts';
 import { ForeignFields, LetterState } from './filter.ts';
 import { createForecaster, Forecast } from '../desk/forecast.ts';
 import { ContentFields, shownContent } from '../desk/letter-content.ts';
@@ -83,23 +83,6 @@ export const LetterEvent = named('LetterEvent', {
   body_before: nullable(Type.String(), 'The body before an edit or update, as text. At most its first megabyte.'),
   body_after: nullable(Type.String(), 'The body after an edit or update, as text. At most its first megabyte.'),
 });
-const EVENTS = {
-  died: 'it was dead-lettered',
-  sent: 'we sent it back',
-  ...(Object.fromEntries(Object.entries(SEND_STATES).filter(([state]) => state !== 'died_again')) as Omit<
-    typeof SEND_STATES,
-    'died_again'
-  >),
-};
-const DeathOrSend = named('DeathOrSend', {
-  event: Type.Enum(Object.keys(EVENTS) as (keyof typeof EVENTS)[], { description: meaningsOf(EVENTS) }),
-  at: nullable(Time('When it happened. For `watching`, when the watch ends at the earliest'), 'Null if unknown.'),
-  delivery: TimelineAttempt.properties.delivery,
-  detail: Type.Optional(
-    Type.String({ description: 'The error of a death, why the letter was not sent, or why its fate is unknown.' }),
-  ),
-  repeated: TimelineAttempt.properties.repeated,
-});
 export const LetterDetails = named('LetterDetails', {
   ...Letter.properties,
   state: Type.Enum(['dead', 'discarded', 'waiting', 'stored', 'deleted'], {
@@ -139,7 +122,7 @@ export const LetterDetails = named('LetterDetails', {
   sends: Sends,
   deaths_and_sends: Type.Optional(
     Type.Array(DeathOrSend, {
-      description: "For another program's letter, `timeline` and `sends` as one list of events. Oldest first.",
+      description: "For another program's letter, its deaths and `sends` as one list of events. Oldest first.",
     }),
   ),
   ...Relatives.properties,
@@ -216,28 +199,34 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
     return stored ? shownContent(kinds, letter, stored, death) : {};
   }
 
-  const readContent = createContentReader(pool, kinds);
-  app.get('/v0/dead-letters/:message_id', { onRequest, schema: detailsSchema }, async (request, reply) => {
-    const messageId = request.params.message_id.toLowerCase();
-    const [letter, records] = await Promise.all([
-      readLetter(request, reply),
+  async function readAttempts(message: KnownDetails) {
+    const ofLetter = await onDestination(() => readLetterHistory(services, message));
+    if (ofLetter) {
+      const { history: log, timeline, sends, deaths_and_sends } = ofLetter;
+      return { log, timeline, sends, deaths_and_sends };
+    }
+    const { messageId } = message;
+    const [trail, records] = await Promise.all([
+      onDestination(() => readTrail(pool, messageId)),
       readHistory(attemptLog, messageId, logger),
     ]);
-    const trail = await onDestination(() => readTrail(pool, messageId));
-    const sends = await onDestination(() => readShownSends(services, letter));
-    const known = { kinds, messageId, message: letter, trail, sends, records, maxAttempts, ttl, now: new Date() };
-    const details = messageDetails(known);
-    const summary = { ...shownDetails(letter, kinds), timeline: details?.timeline ?? [] };
+    const details = messageDetails({ kinds, messageId, message, trail, records, maxAttempts, ttl, now: new Date() });
+    return { log: details?.history ?? 'unavailable', timeline: details?.timeline ?? [] };
+  }
+
+  const readContent = createContentReader(pool, kinds);
+  app.get('/v0/dead-letters/:message_id', { onRequest, schema: detailsSchema }, async (request, reply) => {
+    const letter = await readLetter(request, reply);
+    const summary = shownDetails(letter, kinds);
     return {
       ...summary,
-      ...(sends && { sends, deaths_and_sends: deathsAndSendsOf({ ...summary, sends }) }),
+      ...(await readAttempts(letter)),
       ...(letter.reason === 'canceled' && { error_stack: null }),
       ...(await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
       ...(await onDestination(() => readForeignContent(letter, summary.died_at))),
       ...(await readShownQueuePosition(letter, request, services)),
       sends_back: isForeign(kinds, letter.kind),
       ...(await readForecast(letter)),
-      log: details?.history ?? 'unavailable',
       ...(await onDestination(() => readRelatives(pool, letter))),
     };
   });

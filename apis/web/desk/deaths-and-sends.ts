@@ -1,108 +1,144 @@
-// Merges the attempts of another program's letter with the records of its sends.
-import { isOpenSend, type SendState } from '../../../messages/letter-facts.ts';
-import type { TimelineAttempt } from '../messages/timeline.ts';
-import type { LetterSend } from '../messages/sends.ts';
+// Merges the deaths and the sends of another program's letter. The functions are pure.
+import Type, { type Static } from 'typebox';
+import { SEND_STATES } from '../../../messages/letter-facts.ts';
+import { TimelineAttempt } from '../messages/timeline.ts';
+import { named, nullable, Time } from '../schemas.ts';
+import { type LetterSend, meaningsOf } from './sends.ts';
 
-export interface DeathOrSend {
-  event: 'died' | 'sent' | Exclude<SendState, 'died_again'>;
-  at: string | null;
-  delivery?: number;
-  /** The error of a death, or why a send has failed. */
-  detail?: string;
-  repeated?: true;
+const { died_again: _, ...STATES } = SEND_STATES;
+const EVENTS = { died: 'it was dead-lettered', sent: 'we sent it back', ...STATES };
+
+export const DeathOrSend = named('DeathOrSend', {
+  event: Type.Enum(Object.keys(EVENTS) as (keyof typeof EVENTS)[], { description: meaningsOf(EVENTS) }),
+  at: nullable(
+    Time(
+      'When it happened. For `due`, when the send may start, and for `watching`, when the watch ends at the earliest',
+    ),
+    'Null if unknown.',
+  ),
+  delivery: TimelineAttempt.properties.delivery,
+  detail: Type.Optional(
+    Type.String({
+      description: 'The error of a death, why the letter is still due or was not sent, or why its fate is unknown.',
+    }),
+  ),
+  repeated: TimelineAttempt.properties.repeated,
+});
+export type DeathOrSend = Static<typeof DeathOrSend>;
+
+/** Both lists are sorted, oldest first. A death has the cycle of the send that has led to it, and the first one has cycle 0. */
+export interface DeathsAndSends {
+  deaths: readonly { cycle: number; died_at: string; error: string }[];
+  sends: readonly LetterSend[];
 }
 
-interface Letter {
-  state: string;
+interface Cycle {
   cycle: number;
-  first_seen_at: string;
-  died_at: string | null;
-  error_message: string | null;
-  history: readonly { before: { cycle: number; error_message: string } }[];
-  timeline: readonly TimelineAttempt[];
-  sends?: readonly LetterSend[];
+  /** The retry or redrive that has begun the cycle. */
+  send: LetterSend | undefined;
+  death: DeathsAndSends['deaths'][number] | undefined;
+  /** The retry to which the death has led. */
+  retry: LetterSend | undefined;
+  /** A return precedes the send if the letter was given back while it waited for a retry, and was taken back in time. */
+  returnsBefore: LetterSend[];
+  returnsAfter: LetterSend[];
 }
 
-/** The attempt log cannot be migrated, and may have a refusal as a failed attempt with this prefix. */
-const REFUSAL = 'it was not sent back: ';
-
-/** Lists the events oldest first. A send that is still open ends the list with its state. */
-export function deathsAndSendsOf(letter: Letter): DeathOrSend[] {
-  const cycles = new Set([...letter.timeline, ...(letter.sends ?? [])].map(({ cycle }) => cycle));
-  return [...arrivalOf(letter), ...[...cycles].sort((a, b) => a - b).flatMap((cycle) => eventsIn(cycle, letter))];
+function cyclesOf({ deaths, sends }: DeathsAndSends): Cycle[] {
+  const numbers = new Set([...deaths, ...sends].map(({ cycle }) => cycle));
+  return [...numbers]
+    .sort((a, b) => a - b)
+    .map((cycle) => {
+      const own = sends.filter((one) => one.cycle === cycle);
+      const send = own.find(({ origin }) => origin !== 'return');
+      const returnsBefore = send ? own.slice(0, own.indexOf(send)) : [];
+      return {
+        cycle,
+        send,
+        death: deaths.find((one) => one.cycle === cycle),
+        retry: sends.find((one) => one.cycle === cycle + 1 && one.origin === 'retry'),
+        returnsBefore,
+        returnsAfter: own.filter((one) => one !== send && !returnsBefore.includes(one)),
+      };
+    });
 }
 
-/** A letter that was not retried arrived dead, so no attempt has its first death. */
-function arrivalOf({ cycle, history: [first], ...letter }: Letter): DeathOrSend[] {
-  if (cycle > 0 && first?.before.cycle !== 0) return [];
-  const detail = first?.before.error_message ?? letter.error_message;
-  // A later death has replaced the time of the first.
-  const isFirst = letter.died_at !== null && (cycle === 0 || letter.died_at < letter.first_seen_at);
-  return [{ event: 'died', at: isFirst ? letter.died_at : letter.first_seen_at, ...(detail && { detail }) }];
+/** Only automatic retries are numbered. The service's first delivery is that of cycle 0. */
+const deliveryOf = ({ cycle, send, retry }: Cycle) => (send?.origin === 'retry' || retry) && { delivery: cycle + 1 };
+
+const hasLeft = ({ state }: LetterSend): boolean => state !== 'due' && state !== 'sending' && state !== 'not_sent';
+
+/** Lists the events oldest first. A send that has not ended yet ends the list with its state. */
+export const eventsOf = (letter: DeathsAndSends): DeathOrSend[] =>
+  cyclesOf(letter).flatMap((cycle) => [
+    ...cycle.returnsBefore.flatMap(eventsOfReturn),
+    ...eventsOfSend(cycle),
+    ...eventsOfDeath(cycle),
+    ...cycle.returnsAfter.flatMap(eventsOfReturn),
+  ]);
+
+function eventsOfSend(cycle: Cycle): DeathOrSend[] {
+  if (!cycle.send) return [];
+  const { state, why, repeated, due_at, started_at, sent_at, watch_until, ended_at } = cycle.send;
+  const sent: DeathOrSend[] = hasLeft(cycle.send)
+    ? [{ event: 'sent', at: sent_at ?? started_at, ...deliveryOf(cycle), ...(repeated && { repeated }) }]
+    : [];
+  if (state === 'died_again') return sent;
+  const detail = why && { detail: why };
+  if (state === 'due') return [{ event: state, at: due_at, ...deliveryOf(cycle), ...detail }];
+  return [...sent, { event: state, at: ended_at ?? watch_until, ...detail }];
 }
 
-function eventsIn(cycle: number, letter: Letter): DeathOrSend[] {
-  const attempts = letter.timeline.filter((one) => one.cycle === cycle);
-  const sends = (letter.sends ?? []).filter((one) => one.cycle === cycle);
-  const send = sends.find(({ origin }) => origin !== 'return');
-  // The death that has led to a retry is the first attempt of the retry's cycle.
-  const before = attempts.filter(({ outcome }) => outcome === 'retrying').flatMap(deathOf);
-  const after = attempts.filter(({ outcome }) => outcome !== 'retrying');
-  const returns = sends.filter((one) => one !== send);
-  // A letter can be given back while it waits for its retry, and be taken back in time for it.
-  const isEarly = (one: LetterSend) => send !== undefined && one.started_at < send.started_at;
-  return [
-    ...before,
-    ...returns.filter(isEarly).flatMap(eventsOfReturn),
-    ...sentIn(after, send, attempts),
-    ...outcomeOf(after, send, letter),
-    ...returns.filter((one) => !isEarly(one)).flatMap(eventsOfReturn),
-  ];
+function eventsOfDeath(cycle: Cycle): DeathOrSend[] {
+  const { death, send } = cycle;
+  if (death) return [{ event: 'died', at: death.died_at, detail: death.error, ...deliveryOf(cycle) }];
+  // Erasure deletes the deaths, and a migrated letter may lack some.
+  return send?.state === 'died_again' ? [{ event: 'died', at: send.ended_at, ...deliveryOf(cycle) }] : [];
 }
 
-function deathOf({ at, error, delivery }: TimelineAttempt): DeathOrSend[] {
-  if (!error) return [];
-  if (error.message.startsWith(REFUSAL))
-    return [{ event: 'not_sent', at, detail: error.message.slice(REFUSAL.length) }];
-  return [{ event: 'died', at, detail: error.message, ...(delivery && { delivery }) }];
-}
-
-/** A cycle has one send, however often its step was recorded. */
-function sentIn(after: TimelineAttempt[], send: LetterSend | undefined, all: TimelineAttempt[]): DeathOrSend[] {
-  const step = after.find(({ outcome }) => outcome === 'advanced');
-  if (send ? send.state === 'not_sent' || send.state === 'sending' : !step) return [];
-  // The log may lack the step, but the death before it has the number of the previous delivery.
-  const previous = all.find(({ outcome }) => outcome === 'retrying')?.delivery;
-  const delivery = step?.delivery ?? (previous && previous + 1);
-  return [
-    {
-      event: 'sent',
-      at: send ? (send.sent_at ?? send.started_at) : (step?.at ?? null),
-      ...(delivery && { delivery }),
-      ...(all.some(({ repeated }) => repeated) && { repeated: true }),
-    },
-  ];
-}
-
-function outcomeOf(after: TimelineAttempt[], send: LetterSend | undefined, letter: Letter): DeathOrSend[] {
-  if (send && send.state !== 'died_again' && !isOpenSend(send.state))
-    return [{ event: send.state, at: send.ended_at, ...(send.why && { detail: send.why }) }];
-  // A cycle that has no record of its send ends with an attempt.
-  const ends = after.flatMap((one): DeathOrSend[] =>
-    one.outcome === 'succeeded' ? [{ event: 'not_seen_again', at: one.at }] : deathOf(one),
-  );
-  if (ends.length > 0 || !send) return ends;
-  if (send.state !== 'died_again')
-    return letter.state === 'waiting' && letter.cycle === send.cycle
-      ? [{ event: send.state, at: send.watch_until }]
-      : [];
-  // The next cycle lists a death that has led to a retry. Otherwise, the log no longer has this death.
-  const isListed = letter.timeline.some(({ cycle, outcome }) => cycle === send.cycle + 1 && outcome === 'retrying');
-  return isListed ? [] : [{ event: 'died', at: send.ended_at }];
-}
-
-function eventsOfReturn({ state, sent_at: sent, ended_at: ended }: LetterSend): DeathOrSend[] {
+function eventsOfReturn({ state, sent_at: sent, started_at: started, ended_at: ended }: LetterSend): DeathOrSend[] {
   if (state !== 'given_back' && state !== 'taken_back') return [];
-  const given = { event: 'given_back', at: sent ?? ended } as const;
+  const given = { event: 'given_back', at: sent ?? started } as const;
   return state === 'taken_back' ? [given, { event: state, at: ended }] : [given];
+}
+
+/**
+ * Lists the same history as attempts, for the clients that also show jobs. They have the positions of the letter's row: a death that leads
+ * to a retry is the first attempt of the retry's cycle, and a send is one attempt together with its outcome.
+ */
+export const attemptsOf = (letter: DeathsAndSends): TimelineAttempt[] => cyclesOf(letter).flatMap(attemptsIn);
+
+const BLANK = {
+  record: 'recorded',
+  duration_ms: null,
+  info: null,
+  consumer: null,
+  error: null,
+  next_attempt_at: null,
+} as const;
+
+function attemptsIn(cycle: Cycle): TimelineAttempt[] {
+  const { send, death, retry } = cycle;
+  const common = { ...BLANK, ...deliveryOf(cycle) };
+  const own = {
+    ...common,
+    cycle: cycle.cycle,
+    attempt: (send?.attempt ?? 0) + 1,
+    ...(send?.repeated && { repeated: send.repeated }),
+  };
+  const failure = death && { at: death.died_at, error: { kind: 'transient', message: death.error } };
+  if (failure && !retry) return [{ ...own, ...failure, outcome: 'dead' }];
+  const attempts: TimelineAttempt[] = [];
+  if (send?.state === 'not_seen_again') attempts.push({ ...own, outcome: 'succeeded', at: send.ended_at });
+  else if (send && hasLeft(send)) attempts.push({ ...own, outcome: 'advanced', at: send.sent_at ?? send.started_at });
+  if (failure && retry)
+    attempts.push({
+      ...common,
+      ...failure,
+      cycle: retry.cycle,
+      attempt: 1,
+      outcome: 'retrying',
+      next_attempt_at: retry.due_at,
+    });
+  return attempts;
 }

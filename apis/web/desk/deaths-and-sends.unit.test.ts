@@ -1,67 +1,131 @@
-import { expect, test } from 'vitest';
-import type { TimelineAttempt } from '../messages/timeline.ts';
-import type { LetterSend } from '../messages/sends.ts';
-import { deathsAndSendsOf } from './deaths-and-sends.ts';
+import { Compile } from 'typebox/compile';
+import { describe, expect, test } from 'vitest';
+import { TimelineAttempt } from '../messages/timeline.ts';
+import { attemptsOf, DeathOrSend, type DeathsAndSends, eventsOf } from './deaths-and-sends.ts';
+import { sendOf } from './sends.fixture.ts';
+import type { LetterSend } from './sends.ts';
 
+const DIED = '2026-01-01T11:00:00.000Z';
 const AT = '2026-01-01T12:00:00.000Z';
-const LATER = '2026-01-01T13:00:00.000Z';
 
-const attempt = (cycle: number, outcome: TimelineAttempt['outcome'], message?: string) =>
-  ({ cycle, outcome, at: AT, error: message ? { kind: 'transient', message } : null }) as TimelineAttempt;
-const send = (cycle: number, state: LetterSend['state'], more: Partial<LetterSend> = {}) =>
-  ({ cycle, state, origin: 'redrive', started_at: AT, sent_at: AT, ended_at: AT, why: null, ...more }) as LetterSend;
+const death = (cycle: number, error: string) => ({ cycle, error, died_at: DIED });
+const retry = (cycle: number, state: LetterSend['state'], why?: string) => sendOf(cycle, 'retry', state, AT, why);
+const redrive = (cycle: number, state: LetterSend['state'], why?: string) => sendOf(cycle, 'redrive', state, AT, why);
+const first = death(0, 'closed');
 
-const redriven = { history: [{ before: { cycle: 0, error_message: 'closed' } }] };
-const death = attempt(1, 'retrying', 'closed');
-const step = attempt(1, 'advanced');
-
-test.each<[string, Partial<Parameters<typeof deathsAndSendsOf>[0]>, string]>([
+const CASES: [name: string, letter: DeathsAndSends, events: string, attempts: string][] = [
+  ['a letter that was never sent', { deaths: [first], sends: [] }, 'died closed', '0.1 dead closed'],
+  [
+    'a retry that is not due yet',
+    { deaths: [first], sends: [retry(1, 'due')] },
+    'died #1 closed, due #2',
+    '1.1 retrying #1 closed',
+  ],
+  [
+    'a redrive that waits for its queue',
+    { deaths: [first], sends: [redrive(1, 'due', 'no consumer')] },
+    'died closed, due no consumer',
+    '0.1 dead closed',
+  ],
+  [
+    'a send that is not confirmed yet',
+    { deaths: [first], sends: [redrive(1, 'sending')] },
+    'died closed, sending',
+    '0.1 dead closed',
+  ],
   [
     'a refused redrive',
-    { ...redriven, sends: [send(1, 'not_sent', { why: 'no queue' })] },
+    { deaths: [first], sends: [redrive(1, 'not_sent', 'no queue')] },
     'died closed, not_sent no queue',
+    '0.1 dead closed',
   ],
   [
     'a retry of unknown fate',
-    { timeline: [death, step], sends: [send(1, 'unknown', { why: 'down' })] },
-    'died closed, sent, unknown down',
+    { deaths: [first], sends: [retry(1, 'unknown', 'down')] },
+    'died #1 closed, sent #2, unknown down',
+    '1.1 retrying #1 closed, 1.2 advanced #2',
   ],
   [
-    'a watch that has outlasted its fallback',
-    { state: 'waiting', timeline: [death, step, step], sends: [send(1, 'watching')] },
-    'died closed, sent, watching',
+    'a retry that we are watching',
+    { deaths: [first], sends: [retry(1, 'watching')] },
+    'died #1 closed, sent #2, watching',
+    '1.1 retrying #1 closed, 1.2 advanced #2',
   ],
   [
-    'a watch that has ended without an attempt',
-    { state: 'stored', timeline: [death, step], sends: [send(1, 'not_seen_again')] },
+    'a redrive that was not seen again',
+    { deaths: [first], sends: [redrive(1, 'not_seen_again')] },
     'died closed, sent, not_seen_again',
+    '0.1 dead closed, 1.1 succeeded',
   ],
   [
-    'a send that has no record',
-    { state: 'stored', timeline: [death, step, attempt(1, 'succeeded')] },
-    'died closed, sent, not_seen_again',
+    'a redrive after the last retry',
+    {
+      deaths: [first, death(1, 'busy'), death(2, 'gone'), death(3, 'late')],
+      sends: [retry(1, 'died_again'), retry(2, 'died_again'), redrive(3, 'died_again')],
+    },
+    'died #1 closed, sent #2, died #2 busy, sent #3, died #3 gone, sent, died late',
+    '1.1 retrying #1 closed, 1.2 advanced #2, 2.1 retrying #2 busy, 2.2 dead #3 gone, 3.1 dead late',
   ],
   [
-    'a refusal in the attempt log',
-    { ...redriven, timeline: [attempt(1, 'dead', 'it was not sent back: no queue')] },
-    'died closed, not_sent no queue',
+    'a letter that has inherited the count of another',
+    { deaths: [death(2, 'closed')], sends: [retry(3, 'queued')] },
+    'died #3 closed, sent #4, queued',
+    '3.1 retrying #3 closed, 3.2 advanced #4',
   ],
   [
-    'a retry that has led to another',
-    { cycle: 2, timeline: [death, step, attempt(2, 'retrying', 'busy')], sends: [send(1, 'died_again')] },
-    'died closed, sent, died busy',
+    'a death whose row is missing',
+    { deaths: [first], sends: [redrive(1, 'died_again')] },
+    'died closed, sent, died',
+    '0.1 dead closed, 1.1 advanced',
   ],
-  ['a death that the log no longer has', { ...redriven, sends: [send(1, 'died_again')] }, 'died closed, sent, died'],
+  [
+    'a dead letter that was given back',
+    { deaths: [first], sends: [sendOf(0, 'return', 'given_back', AT)] },
+    'died closed, given_back',
+    '0.1 dead closed',
+  ],
   [
     'a letter that was given back before its retry',
-    {
-      timeline: [death, step, attempt(1, 'dead', 'busy')],
-      sends: [send(1, 'taken_back', { origin: 'return' }), send(1, 'died_again', { started_at: LATER })],
-    },
-    'died closed, given_back, taken_back, sent, died busy',
+    { deaths: [first, death(1, 'busy')], sends: [sendOf(1, 'return', 'taken_back', AT), retry(1, 'died_again')] },
+    'died #1 closed, given_back, taken_back, sent #2, died #2 busy',
+    '1.1 retrying #1 closed, 1.2 dead #2 busy',
   ],
-])('lists the events of %s', (_, changes, expected) => {
-  const letter = { state: 'dead', cycle: 1, first_seen_at: AT, died_at: AT, error_message: 'closed' };
-  const events = deathsAndSendsOf({ ...letter, history: [], timeline: [], ...changes });
-  expect(events.map(({ event, detail }) => (detail ? `${event} ${detail}` : event)).join(', ')).toBe(expected);
+];
+
+const summaryOf = (entries: (string | number | null | undefined)[][]) =>
+  entries.map((parts) => parts.filter(Boolean).join(' ')).join(', ');
+
+describe.each(CASES)('%s', (_, letter, expectedEvents, expectedAttempts) => {
+  test('has its events in order', () => {
+    const events = eventsOf(letter);
+    expect(summaryOf(events.map(({ event, delivery, detail }) => [event, delivery && `#${delivery}`, detail]))).toBe(
+      expectedEvents,
+    );
+    expect(events.flatMap((event) => [...Compile(DeathOrSend).Errors(event)])).toEqual([]);
+  });
+
+  test('has its attempts at the positions of its row', () => {
+    const attempts = attemptsOf(letter);
+    const parts = attempts.map(({ cycle, attempt, outcome, delivery, error }) => [
+      `${cycle}.${attempt}`,
+      outcome,
+      delivery && `#${delivery}`,
+      error?.message,
+    ]);
+    expect(summaryOf(parts)).toBe(expectedAttempts);
+    expect(attempts.flatMap((attempt) => [...Compile(TimelineAttempt).Errors(attempt)])).toEqual([]);
+  });
+});
+
+test('a death has the time at which the letter died, and not that at which its send ended', () => {
+  const letter = { deaths: [first, death(1, 'busy')], sends: [retry(1, 'died_again')] };
+  expect(eventsOf(letter).map(({ at }) => at)).toEqual([DIED, AT, DIED]);
+  expect(attemptsOf(letter).map(({ at }) => at)).toEqual([DIED, DIED]);
+});
+
+test('only the send that may have been repeated is marked', () => {
+  const repeated = { ...retry(1, 'died_again'), repeated: true } as const;
+  const letter = { deaths: [first, death(1, 'busy')], sends: [repeated, retry(2, 'not_seen_again')] };
+  expect(eventsOf(letter).filter((one) => one.repeated)).toMatchObject([{ event: 'sent', delivery: 2 }]);
+  expect(attemptsOf(letter).filter((one) => one.repeated)).toMatchObject([{ cycle: 1, attempt: 2 }]);
 });

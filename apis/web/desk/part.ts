@@ -12,6 +12,7 @@ import { rabbitmqSettings } from '../../../runtime/settings.ts';
 import { surveyorOf } from '../../../rabbitmq/foreign/inspect.ts';
 import { brokerUrlOf, deadLetterQueueOf, isSameVirtualHost, readQueueOf } from '../../../rabbitmq/foreign/queue.ts';
 import { describeQueues } from './describe.ts';
+import { sendsInFeedTask } from './feed.ts';
 import { noticesOfCopies } from '../../../plugins/desk/migrations/discarded-copies.ts';
 import { choicesIn, faultOfChoice, type KnownQueues } from '../../../desk/edit/chosen-queue.ts';
 import { applyChanges, draftOf, letterIn } from '../../../desk/edit/edit.ts';
@@ -38,6 +39,7 @@ const OFFLINE = { ...BRIEF, depthOf: () => Promise.resolve(undefined) };
 
 export const deadLettersPart: WebPart = {
   describeQueues,
+  feedTask: sendsInFeedTask,
   noticesOfQueues: noticesOfCopies,
   foreignLetters(kind, env, kinds) {
     const { sendsBack } = kind;

@@ -4,26 +4,25 @@ import type { AttemptLog } from '../../../db/attempt-log/attempt-log.ts';
 import { readTrail } from '../../../db/destination/messages/failures.ts';
 import { type Found, readFound } from '../../../db/destination/messages/found.ts';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
-import { isSentLetter } from '../../../db/destination/scheduler/later.ts';
 import { type AttemptRecord, titleOfRecord } from '../../../messages/attempt-record.ts';
 import { parsedOf } from '../../../messages/body.ts';
 import { diedReading, ownAttemptsOf, titleOf } from '../../../messages/content.ts';
-import { openSendOf } from '../../../messages/letter-facts.ts';
+import { isForeign } from '../../../messages/message-kind.ts';
 import { retentionHint, shortestRetentionOf } from '../../../messages/retention.ts';
 import { inTime } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
+import { readLetterHistory } from '../desk/history.ts';
+import { Sends } from '../desk/sends.ts';
 import { sourceOf } from '../feed/attempts.ts';
 import { onDestination } from '../requests.ts';
 import { Failure, MessageParams, named, nullable } from '../schemas.ts';
 import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
 import { createContentReader, ReceivedField, sizedOf } from './content.ts';
-import { withDeliveries } from './deliveries.ts';
 import { actionsOf, JobDetails, jobOf, readJobContents } from './job.ts';
 import { readRelatives, Relatives } from './relatives.ts';
-import { readShownSends, Sends } from './sends.ts';
 import { historyOf, type KnownAttempts, TimelineAttempt, timelineOf } from './timeline.ts';
 import { OpenWait, readShownWait } from './wait.ts';
 
@@ -44,7 +43,7 @@ export const MessageDetails = named('MessageDetails', {
   settled_at: nullable(Type.String(), 'When that attempt was settled; ISO 8601, UTC.'),
   next_attempt_at: nullable(
     Type.String(),
-    'When the next attempt is due. Only set in state waiting, and not while we watch a letter that we have sent back.',
+    "When the next attempt is due. Only set in state waiting, and not once we have begun to send another program's letter.",
   ),
   reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled`, `erased` or `replaced`.'),
   error: nullable(Failure, 'The last error, unless the message is stored.'),
@@ -106,20 +105,18 @@ export function registerMessageDetails(
     const [found] = await onDestination(() => readFound(pool, [messageId]));
     const [[messages, trail], records] = await Promise.all([
       onDestination(async () => [await readMessages(pool, [messageId]), await readTrail(pool, messageId)] as const),
-      readHistory(attemptLog, messageId, logger),
+      found && isForeign(kinds, found.kind) ? [] : readHistory(attemptLog, messageId, logger),
     ]);
     const message = messages.get(messageId);
     // Dead letters require read access. Only a message stored in its first cycle is certain not to involve one, so only such messages are public.
     if (message?.state !== 'stored' || message.cycle > 0) await guard.reading.call(app, request, reply);
-    const sends = await onDestination(() => readShownSends(services, message));
-    const known = { kinds, messageId, message, found, trail, sends, records, maxAttempts, ttl, now: new Date() };
+    const known = { kinds, messageId, message, found, trail, records, maxAttempts, ttl, now: new Date() };
     const details = messageDetails(known);
     if (details !== undefined) {
       // Require read access for related messages. Knowing one ID must not reveal other IDs, which may belong to someone else.
       if (message && (await guard.mayRead(request)))
         Object.assign(details, await onDestination(() => readRelatives(pool, message)));
-      // The scheduler only has a fallback for a letter that we are watching.
-      if (!openSendOf(message, sends)) Object.assign(details, await readShownQueuePosition(message, request, services));
+      Object.assign(details, await readShownQueuePosition(message, request, services));
       for (const addition of additions) Object.assign(details, await onDestination(() => addition.read(known, pool)));
       return { known, details };
     }
@@ -158,8 +155,8 @@ export function registerMessageDetails(
     return onDestination(async () => ({
       ...details,
       ...(found && { job: jobOf(found) }),
-      // A letter that we have sent back only waits for the end of its watch.
-      actions: known.sends && (await isSentLetter(pool, known.messageId)) ? [] : actionsOf(message, found),
+      actions: actionsOf(message, found),
+      ...(message && (await readLetterHistory(services, message))),
       ...(await readShownWait(services, message, () => guard.isViewer(request))),
       ...(received && message && { received: (await readContent(sizedOf(message))).received }),
       ...(content && (await readJobContents(pool, kinds, message))),
@@ -189,11 +186,11 @@ export interface KnownMessage extends KnownAttempts {
 
 /** A pure function that merges a message's row with its log records. Returns undefined if neither exists. */
 export function messageDetails(known: KnownMessage): MessageDetails | undefined {
-  const { messageId, message, found, records, sends } = known;
+  const { messageId, message, found, records } = known;
   // Log records can outlive a message that retention has deleted. If there is no row and only old records, treat the message as unknown.
   const keptSince = known.now.getTime() - shortestRetentionOf(known.kinds);
   if (!message && !found && !records?.some(({ processed_at: at }) => Date.parse(at) > keptSince)) return undefined;
-  const timeline = sends ? withDeliveries(timelineOf(known), known.trail?.repeated) : timelineOf(known);
+  const timeline = timelineOf(known);
   const { body, record, title } = contentOf(known);
   const stack = stackOf(known);
   // A stored message's body and records are eventually pruned, and its title may be lost with them. We then show the kind's name instead.
@@ -206,7 +203,7 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
     title: title ?? found?.title ?? titleOfKey(known) ?? (isPruned ? message.kind : null),
     position: message ? { cycle: message.cycle, attempt: message.attempt } : null,
     settled_at: message?.settledAt.toISOString() ?? null,
-    next_attempt_at: openSendOf(message, sends) ? null : (message?.dueAt?.toISOString() ?? null),
+    next_attempt_at: message?.dueAt?.toISOString() ?? null,
     reason: message?.reason ?? null,
     error: message?.error ?? null,
     ...(stack !== undefined && { stack }),
@@ -214,7 +211,6 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
     max_attempts: limitOf(known, record),
     history: historyOf(known, timeline),
     timeline,
-    ...(sends && { sends }),
   };
 }
 
@@ -223,7 +219,7 @@ function limitOf({ kinds, message, found, maxAttempts }: KnownMessage, record: A
   const own = (message && ownAttemptsOf(message, kinds)) ?? record?.max_attempts;
   // If the data decided the limit and is gone, we only know how many attempts the message has had.
   const otherwise = kind?.attemptsOf ? Math.max(message?.attempt ?? 0, 1) : maxAttempts;
-  return own ?? kind?.maxDeliveries ?? kind?.retries?.attempts ?? otherwise;
+  return own ?? kind?.retries?.attempts ?? otherwise;
 }
 
 /** Omits the stack for canceled messages. Canceling replaces the error but leaves the stale stack in the row. */

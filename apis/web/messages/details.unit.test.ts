@@ -5,10 +5,8 @@ import { KindsByName, kindsOf } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { copyOf } from '../../../messages/source-table.ts';
 import { order } from '../../../plugins/orders/kind.ts';
-import { deadLettersOf } from '../../../plugins/desk/kind.ts';
 import { orderOf } from '../../../plugins/orders/web/fields.ts';
 import { type KnownMessage, MessageDetails, messageDetails } from './details.ts';
-import type { LetterSend } from './sends.ts';
 
 const ID = '08d0382e-8681-58ff-a43e-12f9d167641c';
 const NOW = new Date('2026-01-01T01:00:00.000Z');
@@ -151,42 +149,4 @@ test('a copy that records only failures says why an attempt has no record, and i
     timeline: [{ record: 'omitted', outcome: 'succeeded' }],
   });
   expect(of({ followsFailure: true })?.timeline).toMatchObject([{ record: 'not_yet' }]);
-});
-
-test('the retries of a service are numbered by its deliveries, and a failed send or a redrive is not a death in it', () => {
-  const kinds = kindsOf(deadLettersOf('mail.dlq', { retries: { attempts: 4 } }));
-  const at = (cycle: number, attempt: number, outcome: AttemptRecord['outcome'], took?: number) => ({
-    ...record(attempt, 1, outcome),
-    ...{ cycle, step: 'send', step_attempt: attempt, ...(took && { duration_ms: took }) },
-  });
-  function shown(...records: AttemptRecord[]) {
-    const { cycle, processing } = records.at(-1) as AttemptRecord;
-    const last = message(processing.processing_attempts, 1, { kind: 'mail.dlq', cycle });
-    const found = details({ kinds, records, message: last, sends: [] });
-    expect(found?.history).toBe('complete');
-    return found?.timeline.map(({ step, delivery }) => `${step ?? 'death'} ${delivery ?? '-'}`).join(', ');
-  }
-  const retried = [at(1, 1, 'retrying'), at(1, 2, 'advanced', 5), at(2, 1, 'retrying')];
-  expect(shown(...retried, at(2, 2, 'dead'))).toBe('death 1, send 2, death 2, death 3');
-  expect(shown(...retried, at(2, 2, 'dead', 5), at(3, 1, 'dead', 5))).toBe('death 1, send 2, death 2, send 3, send -');
-});
-
-const sendIn = (cycle: number, state: LetterSend['state']): LetterSend => ({
-  ...{ cycle, state, attempt: 0, origin: 'redrive', queue: 'mail', dead_letter_queue: 'mail.dlq', operation_id: null },
-  ...{ why: null, started_at: NOW.toISOString(), sent_at: null, watch_until: null, ended_at: null },
-});
-
-test('a letter that we are watching has no next attempt', () => {
-  const watched = { ...waiting(1, 1), cycle: 1 };
-  expect(details({ message: watched, sends: [sendIn(1, 'watching')] })?.next_attempt_at).toBeNull();
-});
-
-test('the error of a letter of unknown fate is not attributed to its send', () => {
-  const returned = message(1, 1, { cycle: 1 });
-  expect(details({ message: returned, sends: [sendIn(1, 'unknown')] })?.timeline).toMatchObject([{ error: null }]);
-});
-
-test('a refused redrive leaves no gap in the history', () => {
-  const sends = [sendIn(1, 'not_sent'), sendIn(2, 'not_sent')];
-  expect(details({ message: message(0, 1, { cycle: 2 }), sends })?.history).toBe('complete');
 });

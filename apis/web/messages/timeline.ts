@@ -12,19 +12,22 @@ import {
   wasCanceledWaiting,
 } from '../../../messages/record.ts';
 import { Failure, named, nullable, Time } from '../schemas.ts';
-import type { LetterSend } from './sends.ts';
 
 export const TimelineAttempt = named('TimelineAttempt', {
   cycle: Type.Integer(),
   attempt: Type.Integer(),
   record: Type.Enum(['recorded', 'kept', 'expired', 'not_yet', 'unavailable', 'omitted'], {
     description:
-      'recorded: read from the attempt log. kept: a failed attempt that is not in the log, read from the destination. ' +
+      "recorded: read from the attempt log, or from the deaths and sends of another program's letter. " +
+      'kept: a failed attempt that is not in the log, read from the destination. ' +
       'expired: deleted from the log after ATTEMPT_LOG_TTL. not_yet: not written to the ' +
       'log yet. unavailable: the log does not respond. omitted: its kind only records failures and the attempts that follow them. ' +
       'Without a record, only the data in the destination is returned.',
   }),
-  outcome: nullable(AttemptOutcome, 'advanced: a step is finished and another one follows. Null if unknown.'),
+  outcome: nullable(
+    AttemptOutcome,
+    "advanced: a step is finished and another one follows, or another program's letter was sent back. Null if unknown.",
+  ),
   ...StepRecord.properties,
   at: nullable(Time('When the attempt ended'), 'Null if unknown.'),
   duration_ms: nullable(Type.Number(), 'Time spent in the handler. Null if unknown.'),
@@ -56,8 +59,6 @@ export interface KnownAttempts {
   kinds: Kinds;
   message: KeptMessage | undefined;
   trail?: Trail;
-  /** Undefined unless the message is another program's letter. */
-  sends?: LetterSend[] | undefined;
   records: readonly AttemptRecord[] | undefined;
   /** The attempt log's TTL, in milliseconds. */
   ttl: number;
@@ -67,9 +68,7 @@ export interface KnownAttempts {
 /** How far out of order records can arrive, in milliseconds, since several recorders write concurrently. */
 const MAX_RECORD_DELAY = 60_000;
 
-const ENDS_WITHOUT_ATTEMPT: LetterSend['state'][] = ['not_sent', 'unknown', 'not_seen_again'];
-
-export function timelineOf({ kinds, message, trail, sends, records, ttl, now }: KnownAttempts): TimelineAttempt[] {
+export function timelineOf({ kinds, message, trail, records, ttl, now }: KnownAttempts): TimelineAttempt[] {
   const timeline = (records ?? []).map(recorded);
   if (!message) return timeline;
   const logged = new Set(timeline.map(({ cycle, attempt }) => `${cycle} ${attempt}`));
@@ -77,8 +76,6 @@ export function timelineOf({ kinds, message, trail, sends, records, ttl, now }: 
     if (!logged.has(`${failure.cycle} ${failure.attempt}`)) timeline.push(kept(failure, message));
   const inCycle = timeline.filter(({ cycle }) => cycle === message.cycle);
   const ends = new Map(inCycle.map(({ attempt, at }) => [attempt, Date.parse(at ?? '')]));
-  // These sends end a letter without an attempt, so its row does not describe its last attempt.
-  const send = sends?.find(({ cycle, state }) => cycle === message.cycle && ENDS_WITHOUT_ATTEMPT.includes(state));
   let endedBefore = message.settledAt.getTime();
   let timeout = ttl;
   for (let attempt = message.attempt; attempt >= 1; attempt -= 1) {
@@ -90,8 +87,7 @@ export function timelineOf({ kinds, message, trail, sends, records, ttl, now }: 
     }
     const isExpired = endedBefore < now.getTime() - timeout;
     const record = records === undefined ? 'unavailable' : isExpired ? 'expired' : 'not_yet';
-    const guessed = missing(message, attempt, isRecorded(message, kinds) ? record : 'omitted', kinds);
-    timeline.push(send ? { ...guessed, outcome: null, at: null, error: null } : guessed);
+    timeline.push(missing(message, attempt, isRecorded(message, kinds) ? record : 'omitted', kinds));
   }
   return timeline.sort((a, b) => a.cycle - b.cycle || a.attempt - b.attempt);
 }
@@ -151,7 +147,7 @@ function missing(message: KeptMessage, attempt: number, record: TimelineAttempt[
 }
 
 export function historyOf(
-  { kinds, records, message, sends }: KnownAttempts,
+  { kinds, records, message }: KnownAttempts,
   timeline: readonly TimelineAttempt[],
 ): 'complete' | 'expired' | 'unavailable' | 'failures_only' {
   if (records === undefined) return 'unavailable';
@@ -159,9 +155,5 @@ export function historyOf(
   // Check that no earlier cycle has lost log records. Records expire oldest first, so a cycle is complete if its first attempt is still there.
   const cycle = message?.cycle ?? 0;
   const earlier = new Set(timeline.flatMap((one) => (one.cycle < cycle && one.attempt === 1 ? [one.cycle] : [])));
-  // A redrive that was refused has made no attempt in its cycle.
-  for (const send of sends ?? []) if (send.cycle < cycle && send.state === 'not_sent') earlier.add(send.cycle);
-  // A retried letter begins in the cycle of its first retry. Any other letter has arrived dead, so its first cycle has no attempt.
-  const expected = cycle - (timeline[0]?.delivery ?? (sends && !earlier.has(0) ? 1 : 0));
-  return earlier.size < expected || timeline.some(({ record }) => record === 'expired') ? 'expired' : 'complete';
+  return earlier.size < cycle || timeline.some(({ record }) => record === 'expired') ? 'expired' : 'complete';
 }

@@ -1,5 +1,5 @@
 // Reads what became of our sends of other programs' letters, for the desk and the status.
-import type { NotRetried, SendOrigin, SendState } from '../../../messages/letter-facts.ts';
+import type { NotRetried, SendState } from '../../../messages/letter-facts.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { IS_GIVEN_BACK } from './letters-sql.ts';
 
@@ -29,39 +29,6 @@ export const LETTER_FACTS = `
     'fate', case when ${IS_GIVEN_BACK} then json_build_object('state', 'given_back', 'why', null)
                  else (${fateOf(`json_build_object('state', s.state, 'why', s.why)`)} limit 1) end,
     'timesSent', m.cycle - (select count(*) from ingestion.letter_sends s where s.message_id = m.message_id and s.state = 'not_sent' and ${HAS_FATE})) end`;
-
-export interface KnownSend {
-  cycle: number;
-  /** The letter's last attempt when the send started. */
-  attempt: number;
-  origin: SendOrigin;
-  state: SendState;
-  /** These two names are not masked. They are empty if there is no such queue. */
-  queue: string;
-  deadLetterQueue: string;
-  operationId: string | null;
-  why: string | null;
-  startedAt: Date;
-  sentAt: Date | null;
-  watchUntil: Date | null;
-  endedAt: Date | null;
-}
-
-/** Oldest first. A letter's early cycles may have no record. */
-export async function readSends(pool: Pool, messageId: string): Promise<KnownSend[]> {
-  const sends = await rowsOf<KnownSend>(
-    pool,
-    `select cycle, attempt, origin, state, queue, dead_letter_queue as "deadLetterQueue", operation as "operationId", why,
-            started_at as "startedAt", sent_at as "sentAt", watch_until as "watchUntil", ended_at as "endedAt"
-       from ingestion.letter_sends where message_id = $1 order by cycle, started_at`,
-    [messageId],
-  );
-  return sends.map((send) => ({
-    ...send,
-    queue: decodeURIComponent(send.queue),
-    deadLetterQueue: decodeURIComponent(send.deadLetterQueue),
-  }));
-}
 
 export interface UnknownFates {
   /** The queue in which the letters died. */

@@ -83,26 +83,17 @@ export interface Trail {
   errorStack: string | undefined;
   /** Oldest first. */
   failures: FailedAttempt[];
-  /** The cycles in which another program's letter may have been sent back twice. */
-  repeated?: number[];
 }
 
 export async function readTrail(pool: Pool, messageId: string): Promise<Trail> {
-  const [row] = await rowsOf<
-    Record<'title' | 'error_stack' | 'failures', string | null> & { repeated: number[] | null }
-  >(
+  const [row] = await rowsOf<Record<'title' | 'error_stack' | 'failures', string | null>>(
     pool,
-    'select title, error_stack, failures, repeated from ingestion.messages left join ingestion.sent_letters using (message_id) where message_id = $1',
+    'select title, error_stack, failures from ingestion.messages where message_id = $1',
     [messageId],
   );
   // Every entry starts with a newline, so skip the first segment: it is either empty or a truncated entry.
   const lines = row?.failures?.split('\n').slice(1) ?? [];
-  return {
-    title: row?.title ?? undefined,
-    errorStack: row?.error_stack ?? undefined,
-    failures: lines.map(failureOf),
-    ...(row?.repeated && { repeated: row.repeated }),
-  };
+  return { title: row?.title ?? undefined, errorStack: row?.error_stack ?? undefined, failures: lines.map(failureOf) };
 }
 
 /** Applies `mask` to the errors of a history. Drops a truncated first entry, which nothing shows. */

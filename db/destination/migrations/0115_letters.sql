@@ -141,5 +141,7 @@ create index letter_sends_open on ingestion.letter_sends (queue, coalesce(dead_l
 create index letter_sends_of_retries on ingestion.letter_sends (queue, coalesce(delivered_at, started_at))
   where origin = 'retry' and started_at is not null;
 create index letter_sends_failed on ingestion.letter_sends (operation) where state in ('not_sent', 'unknown');
+-- The live feed reads the sends that have just ended with an outcome.
+create index letter_sends_ended on ingestion.letter_sends (ended_at) where state in ('not_seen_again', 'died_again');
 create index letter_sends_given_back on ingestion.letter_sends (delivery_hash) where state = 'given_back';
 create index letter_sends_repeated on ingestion.letter_sends (message_id) where repeats > 0;

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { sendOf } from '../../../apis/web/desk/sends.fixture.ts';
 import { eventually } from '../../harness/eventually.ts';
 import { expectAccessible, pollNow } from '../browser.ts';
 import { pt } from '../left-over-english.ts';
@@ -80,6 +81,31 @@ describeDesk((desk) => {
     await page.getByText('queue billing does not exist').waitFor();
     expect(await page.getByText('Sent to queue').count()).toBe(0);
     expect(asked).toEqual([{ selection: { message_ids: [ID] }, again: true, dry_run: true }]);
+  });
+
+  test('offers to cancel a retry or to run it now only until it is sent', async () => {
+    const inAnHour = new Date(Date.now() + 3_600_000).toISOString();
+    const waiting: MadeUpLetter = { ...fakeLetter({ message_id: ID, sends_back: true }), state: 'waiting', cycle: 1 };
+    desk.state.letters = [{ ...waiting, sends: [sendOf(1, 'retry', 'due', inAnHour)] }];
+    const { page, allErrors } = await desk.open({}, `/desk#letter=${ID}`);
+    const letter = page.getByRole('dialog', { name: 'Dead letter' });
+    await letter.getByText(/^Next retry: in /).waitFor();
+    expect(await letter.locator('.letter-actions button').allInnerTexts()).toEqual(['Run now', 'Cancel message']);
+    desk.state.letters = [{ ...waiting, sends: [sendOf(1, 'retry', 'queued', inAnHour)] }];
+    await pollNow(page);
+    await letter.locator('.message-state', { hasText: 'Waiting for a consumer' }).waitFor();
+    expect(await letter.locator('.letter-actions').count()).toBe(0);
+    expect(allErrors()).toEqual([]);
+  });
+
+  test('says why the redrive of a letter has not been sent yet', async () => {
+    const sends = [sendOf(1, 'redrive', 'due', new Date().toISOString(), 'queue billing has no consumer')];
+    desk.state.letters = [
+      { ...fakeLetter({ message_id: ID, sends_back: true }), ...ALIVE, state: 'waiting', cycle: 1, sends },
+    ];
+    const { page } = await desk.open({}, `/desk#letter=${ID}`);
+    await page.locator('.message-state', { hasText: 'Waiting to be sent' }).waitFor();
+    await page.locator('.attempt', { hasText: 'queue billing has no consumer' }).waitFor();
   });
 
   test('shows changes by others in an open letter', async () => {

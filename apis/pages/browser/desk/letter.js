@@ -45,7 +45,7 @@ export function ownReasons({ text: { text } }, { not_retried: notRetried, fate }
   ];
 }
 
-/** The icon of each event. The others are steps of a send that is still open. @type {Record<string, string>} */
+/** The icon of each event. The others are steps of a send that has not ended. @type {Record<string, string>} */
 const SYMBOLS = {
   ...{ died: 'dead', sent: 'succeeded', not_seen_again: 'succeeded', not_sent: 'alert', unknown: 'unknown' },
   ...{ abandoned: 'ended', given_back: 'undo', taken_back: 'undo' },
@@ -63,18 +63,23 @@ export function deathsAndSends({ text: { text }, formats, clock }, message, lett
       </p>
       ${more}
     </li>`;
-  const events = (letter.deaths_and_sends ?? []).map(({ event, at, delivery, detail, repeated }) => {
+  /** Only a retry has the number of a delivery. @param {NonNullable<LetterDetails['deaths_and_sends']>[number]} one */
+  function titleOf({ event, at, delivery }) {
+    if (event === 'due' && delivery && at) {
+      const left = Date.parse(at) - clock.now();
+      return `${text('foreign.next')}: ${left < 500 ? text('message.next.now') : formats.fromNow(left)}`;
+    }
     const nth = delivery ? `, ${text('foreign.delivery', { attempt: delivery, of: message.max_attempts })}` : '';
     const until = event === 'watching' && at ? `, ${text('foreign.until')}` : '';
-    return entry(SYMBOLS[event] ?? 'waiting', text(`send.${event}`) + nth + until, at, [
-      detail && html`<p class="small error">${foreignText(detail)}</p>`,
-      repeated && html`<p class="note">${text('message.repeated')}</p>`,
-    ]);
-  });
-  const due = message.job?.state === 'retrying' && message.next_attempt_at;
-  const left = due ? Date.parse(due) - clock.now() : 0;
-  const when = left < 500 ? text('message.next.now') : formats.fromNow(left);
+    return text(`send.${event}`) + nth + until;
+  }
+  const events = (letter.deaths_and_sends ?? []).map((one) =>
+    entry(SYMBOLS[one.event] ?? 'waiting', titleOf(one), one.at, [
+      one.detail && html`<p class="small error">${foreignText(one.detail)}</p>`,
+      one.repeated && html`<p class="note">${text('message.repeated')}</p>`,
+    ]),
+  );
   return html`<ol>
-    ${events} ${due ? entry('waiting', `${text('foreign.next')}: ${when}`, due) : nothing}
+    ${events}
   </ol>`;
 }

@@ -40,9 +40,7 @@ export function timeline({ text: texts, formats, clock }, message) {
   function entry({ cycle, attempt, record, at, error, ...more }) {
     const isWaiting = message.wait && cycle === position?.cycle && attempt === position.attempt;
     const outcome = isWaiting ? 'waiting' : shownOutcome({ ...more, outcome: more.outcome ?? 'unknown' });
-    const { step, delivery } = more;
-    const title =
-      step === undefined ? text('message.attempt', { attempt: delivery ?? attempt, of }) : stepOf(texts, more);
+    const title = more.step === undefined ? text('message.attempt', { attempt, of }) : stepOf(texts, more);
     const facts = [
       more.duration_ms !== null && text('message.took', { duration: formats.duration(more.duration_ms) }),
       more.consumer !== null && text('message.by', { consumer: more.consumer }),
@@ -52,15 +50,12 @@ export function timeline({ text: texts, formats, clock }, message) {
       more.next_attempt_at !== null &&
         outcome === 'retrying' &&
         text('message.due', { time: formats.preciseTime(more.next_attempt_at) }),
-      more.repeated === true && text('message.repeated'),
       record !== 'recorded' && record !== 'kept' && text(`message.record.${record}`),
     ];
     return html`<li class="attempt" data-outcome=${outcome} data-record=${record}>
       ${icon(outcome === 'advanced' ? 'succeeded' : outcome)}
       <p class="headline">
-        <strong
-          >${foreignText(cycle > 0 && !delivery ? `${title}, ${text('messages.cycle', { cycle })}` : title)}</strong
-        >
+        <strong>${foreignText(cycle > 0 ? `${title}, ${text('messages.cycle', { cycle })}` : title)}</strong>
         <span class="small toned firm"
           >${outcome === 'ended' ? endedBecause(texts, more.result) : text(outcome === 'waiting' ? 'message.state.waiting' : `outcome.${outcome}`)}</span
         >
@@ -94,11 +89,9 @@ export function timeline({ text: texts, formats, clock }, message) {
     const attempt = position.attempt + 1;
     const failed = last?.outcome === 'retrying' ? last.step_attempt : undefined;
     const title =
-      last?.delivery && last.outcome === 'retrying'
-        ? text('message.next', { attempt: last.delivery + 1, of })
-        : last && failed !== undefined
-          ? stepOf(texts, { ...last, step_attempt: failed + 1 })
-          : text(last?.step === undefined ? 'message.next' : 'message.next.step', { attempt, of });
+      last && failed !== undefined
+        ? stepOf(texts, { ...last, step_attempt: failed + 1 })
+        : text(last?.step === undefined ? 'message.next' : 'message.next.step', { attempt, of });
     const left = Date.parse(due) - clock.now();
     const countdown = left < 500 ? text('message.next.now') : formats.fromNow(left);
     return html`<li class="attempt quiet" data-outcome="waiting">

@@ -44,8 +44,10 @@ function stateOf(page, message) {
   const last = message.timeline.at(-1);
   let { symbol, tone } = job ? STATE_LOOKS[job.state] : { symbol: 'unknown', tone: 'none' };
   let said = stateName(page, message);
-  const send = message.sends?.findLast(({ cycle }) => cycle === message.position?.cycle);
-  if (state === 'waiting' && send && !send.ended_at) said = page.text.text(`send.${send.state}`);
+  const send = message.sends?.find(({ origin, ended_at: ended }) => origin !== 'return' && !ended);
+  // A retry that is still due keeps the label "Retrying".
+  if (state === 'waiting' && send && (send.state !== 'due' || send.origin === 'redrive'))
+    said = page.text.text(`send.${send.state}`);
   if (state === 'stored' && (message.sends ?? letter?.sends_back)) said = page.text.text('state.sent-back');
   else if (state === 'stored' && last && shownOutcome({ ...last, outcome: last.outcome ?? '' }) === 'ended')
     [symbol, tone, said] = ['ended', 'none', endedBecause(page.text, last.result)];
@@ -72,8 +74,7 @@ function errorOf({ text: { text, known } }, { state, error, stack = '', letter }
 /** @param {Desk} page @param {Details} message */
 function positionOf(page, message) {
   const { message_id: id, line } = message;
-  if (!line || (message.letter?.sends_back && line.status !== 'held') || (message.wait && line.group === ''))
-    return nothing;
+  if (!line || (message.wait && line.group === '')) return nothing;
   const release = line.status === 'held' ? releaseButton(page, id, line.group) : nothing;
   return queuePositionNote(
     page,

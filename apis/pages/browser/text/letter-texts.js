@@ -61,6 +61,7 @@ export const letterTexts = {
   'send.died': ['Died', 'Morreu'],
   'send.died_again': ['Died', 'Morreu'],
   'send.sent': ['Sent back', 'Reenviada'],
+  'send.due': ['Waiting to be sent', 'Aguardando o reenvio'],
   'send.sending': ['Waiting for RabbitMQ', 'Aguardando o RabbitMQ'],
   'send.queued': ['Waiting for a consumer', 'Aguardando um consumidor'],
   'send.delivered': ['Waiting for its service to finish', 'Aguardando o serviço terminar'],

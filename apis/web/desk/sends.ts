@@ -1,11 +1,10 @@
 // Shows our sends of another program's letter.
 import Type, { type Static } from 'typebox';
-import { type KnownSend, readSends } from '../../../db/destination/dead-letters/fates.ts';
-import type { Pool } from '../../../db/pool.ts';
-import { maskOfMessage } from '../../../messages/content.ts';
+import type { KnownSend } from '../../../desk/store/history.ts';
+import { UNKNOWN_QUEUE } from '../../../desk/store/queues.ts';
+import type { Mask } from '../../../messages/hide.ts';
 import { SEND_STATES, type SendState } from '../../../messages/letter-facts.ts';
-import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
-import type { KeptMessage } from '../../../messages/message.ts';
+import { TimelineAttempt } from '../messages/timeline.ts';
 import { named, nullable, shown, Time } from '../schemas.ts';
 
 /** Describes the values of an enumeration for the API's documentation. */
@@ -16,7 +15,9 @@ export const meaningsOf = (texts: Readonly<Record<string, string>>): string =>
 
 export const LetterSend = named('LetterSend', {
   cycle: Type.Integer(),
-  attempt: Type.Integer({ description: 'The last attempt of the cycle when the send started.' }),
+  attempt: Type.Integer({
+    description: 'It is 1 for a retry, whose cycle begins with the death before it, and otherwise 0.',
+  }),
   origin: Type.Enum(['retry', 'redrive', 'return'], {
     description: 'retry: automatic. redrive: an operator asked for it. return: it goes back to its dead-letter queue.',
   }),
@@ -26,9 +27,11 @@ export const LetterSend = named('LetterSend', {
   operation_id: nullable(Type.String(), 'Only a redrive has one.'),
   why: nullable(
     Type.String(),
-    'Why it was not sent, why its fate is unknown, or why we have not waited for its delivery.',
+    'Why it is still due, why it was not sent, why its fate is unknown, or why we have not waited for its delivery.',
   ),
-  started_at: Time('When the send started'),
+  repeated: TimelineAttempt.properties.repeated,
+  due_at: nullable(Time('When the send may start'), 'A return only has this if the letter was waiting for a retry.'),
+  started_at: nullable(Time('When the send started'), 'Null if it has not.'),
   sent_at: nullable(Time('When RabbitMQ confirmed the letter'), 'Null if it has not.'),
   watch_until: nullable(
     Time('The send ends once we have read every letter that reached its dead-letter queue by this time'),
@@ -44,17 +47,15 @@ export const Sends = Type.Optional(
   }),
 );
 
-/** Resolves with undefined unless the message is another program's letter. */
-export async function readShownSends(
-  { pool, kinds }: { pool: Pool; kinds: Kinds },
-  message: KeptMessage | undefined,
-): Promise<LetterSend[] | undefined> {
-  if (!message || !isForeign(kinds, message.kind)) return undefined;
-  const mask = maskOfMessage(message, kinds) ?? String;
-  const nameOf = (queue: KnownSend['queue']) => (queue === '' ? null : mask(queue));
-  return (await readSends(pool, message.messageId)).map((send) => ({
+/** The name of a queue can contain a hidden value of the letter, so `mask` applies to the names, and to the texts that quote them. */
+export function shownSend({ queue, deadLetterQueue, waitsFor, repeats, ...send }: KnownSend, mask: Mask): LetterSend {
+  const nameOf = (name: string) => (name === UNKNOWN_QUEUE ? null : mask(name));
+  return {
     ...shown(send),
-    queue: nameOf(send.queue),
-    dead_letter_queue: nameOf(send.deadLetterQueue),
-  }));
+    attempt: send.origin === 'retry' ? 1 : 0,
+    queue: nameOf(queue),
+    dead_letter_queue: nameOf(deadLetterQueue),
+    why: waitsFor === null ? send.why : mask(waitsFor),
+    ...(repeats > 0 && { repeated: true }),
+  };
 }

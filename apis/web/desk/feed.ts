@@ -1,0 +1,48 @@
+// Shows the outcomes of retries and redrives in the live feed. A send has no attempt record, so we poll the table of sends.
+import { type EndedSend, readEndedSends } from '../../../desk/store/history.ts';
+import type { AttemptRecord } from '../../../messages/attempt-record.ts';
+import type { Task } from '../../../runtime/tasks.ts';
+import { showAttempts } from '../feed/attempts.ts';
+import type { FeedContext } from '../plugin.ts';
+import { maxDeliveriesOf } from './history.ts';
+
+/** If more sends than this have ended since the last poll, the feed gets a sample. */
+const SENDS_AT_ONCE = 200;
+
+export function sendsInFeedTask(context: FeedContext): Task {
+  let since: string | undefined;
+  return {
+    name: 'sends in the feed',
+    interval: 1_000,
+    restFactor: 10,
+    maxBackoff: 5_000,
+    isIdle: context.isIdle,
+    async runOnce() {
+      const { until, count, latest } = await readEndedSends(context.pool, since, SENDS_AT_ONCE);
+      since = until;
+      const records = latest.map((send) => recordOf(send, context));
+      if (records.length > 0) showAttempts(records, context, count);
+    },
+  };
+}
+
+/** The number of the attempt is that of the service's delivery. A redrive is a single attempt. */
+function recordOf(send: EndedSend, { kinds, maxAttempts, showsFailures }: FeedContext): AttemptRecord {
+  const { messageId, cycle, origin, error, retryAt } = send;
+  const kind = origin === 'retry' ? kinds.get(send.kind) : undefined;
+  return {
+    message_id: messageId,
+    kind: send.kind,
+    cycle,
+    processing: { processing_attempts: origin === 'retry' ? cycle + 1 : 1, processing_info: '' },
+    max_attempts: kind ? maxDeliveriesOf(kind, maxAttempts) : 1,
+    origin: { system: send.source },
+    // If only successes are public, they must not reveal what has been a dead letter.
+    title: (showsFailures ? send.title : null) ?? send.kind,
+    processed_at: send.endedAt.toISOString(),
+    outcome: error === null ? 'succeeded' : retryAt ? 'retrying' : 'dead',
+    ...(error !== null && { error: { kind: 'transient', message: error } }),
+    ...(retryAt && { next_attempt_at: retryAt.toISOString() }),
+    consumer: '',
+  };
+}
