@@ -155,7 +155,7 @@ export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
       for (const form of hide.length > 0 ? forms : []) {
         replaceHidden(hide, form, (value) => values.push(value));
         const { data, received } = fieldsOf(form);
-        // `withDecodedBody` adds the text of another program's letter.
+        // `valuesOfLetter` adds the text of another program's letter.
         for (const text of [data, fieldsOf(received).text])
           if (typeof text === 'string') values.push(valuesOfText(text));
       }

@@ -12,7 +12,6 @@ import {
 } from './body.ts';
 import { contentOf, titleOf } from './content.ts';
 import { LONGEST_STACK, storableError, storableText, textOf } from './failure.ts';
-import { foreignDeathOf } from './foreign-death.ts';
 import { maskOfReceived } from './fields/mask.ts';
 import { maskFailure } from './hide.ts';
 import { ignoredTypeOf } from './ignored.ts';
@@ -50,13 +49,6 @@ export interface Incoming {
   dead?: (Omit<Dead, 'title'> & Partial<Dead>) | undefined;
 }
 
-/** The automatic retry of another program's message. Death number n begins cycle n, and counts as its first attempt. */
-export interface LetterRetry {
-  cycle: number;
-  /** In milliseconds. */
-  delay: number;
-}
-
 /** A message that is ready to be stored. Storing is idempotent, so it can be retried after an outage. */
 export interface ReceivedMessage extends Arrived {
   /** The IDs this message would have under each of the kind's aliases. */
@@ -67,8 +59,6 @@ export interface ReceivedMessage extends Arrived {
   ignoredType: string | undefined;
   redelivered: boolean;
   dead: Dead | undefined;
-  /** If set, the message waits with the error of `dead`, and its `placement` has the time of the retry. */
-  retry?: LetterRetry | undefined;
   /** Only set for a request to a kind's own HTTP route. The balance counts these by their rows, so they are not added to the received totals. */
   request?: { owner: string | undefined; hash: string };
 }
@@ -178,7 +168,7 @@ function jsonOf(payload: Payload): { json?: string; error?: string } {
 }
 
 function storableDeath(dead: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
-  const { reason, error: given, title, at, foreign } = dead;
+  const { reason, error: given, title, at } = dead;
   const { kind, payload, metadata } = incoming;
   const body = { data: 'data' in payload ? payload.data : undefined, received: metadata };
   const mask = maskOfReceived(kind, body);
@@ -187,7 +177,6 @@ function storableDeath(dead: NonNullable<Incoming['dead']>, incoming: Incoming):
   return {
     reason,
     at,
-    ...(foreign && { foreign: mask ? { ...foreign, ...foreignDeathOf(mask(foreign.queue), foreign.death) } : foreign }),
     error: {
       kind: error.kind,
       message: storableError(error.message) || 'an error without a message',

@@ -121,12 +121,6 @@ export interface KindOptions extends PassedOptions {
   inVirtualHost?: (virtualHost: string) => AnyKind;
   /** @internal Set on a kind from `inVirtualHost`. */
   virtualHost?: string;
-  /** @internal Set if each automatic retry begins a cycle. A new cycle then does not mean that the ID was reused. */
-  retriesBeginCycles?: true;
-  /** @internal Set if the handler passes on the original bytes, so that parsing cannot round a number. */
-  forwardsBytes?: true;
-  /** @internal Set if the handler runs statements for other messages, too. The end of its own attempt must not drop those. */
-  sharesStatements?: true;
   /** @internal Used to find the fields that the kind's schema declares as numbers. */
   schemaChecker?: Checker;
   /** @internal Set by `startForTest`, whose `send` stands in for every system that this kind waits for. */

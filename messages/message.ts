@@ -137,6 +137,8 @@ export interface MessageBase extends Arrived, Position {
   isErased?: boolean | undefined;
   /** @internal True if it was canceled while an attempt ran. */
   wasAborted?: boolean | undefined;
+  /** @internal True for another program's dead letter, which never runs, and has no body here. */
+  isLetter?: boolean | undefined;
   /** The stored message that this newer version will overwrite once its first attempt is settled. Only set for copied rows in the state `new`. */
   replaces?: KeptMessage | undefined;
 }
@@ -296,6 +298,7 @@ const messageFrom = (arrived: Arrived, content: Content | undefined) =>
     followsFailure: undefined as Message['followsFailure'],
     isErased: undefined as Message['isErased'],
     wasAborted: undefined as Message['wasAborted'],
+    isLetter: undefined as Message['isLetter'],
     replaces: undefined as Message['replaces'],
     state: 'new' as Message['state'],
     settledAt: undefined as Message['settledAt'],

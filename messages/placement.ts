@@ -134,9 +134,6 @@ export function placementOfRunBody(kind: AnyKind, id: unknown, parsed: unknown):
   }
 }
 
-/** The group of the retries for another program's queue has this prefix, so that their waits never hold up an operator's redrive. */
-export const RETRY_GROUP = '(retries) ';
-
 /** The group for deletions of rows whose group is unknown. Without a group, a deletion that should pause only its group would pause the lane. */
 export const DELETED_ROWS = '(deleted rows)';
 

@@ -137,7 +137,7 @@ export function recordLastAttempts(
 ): Promise<void> {
   const since = Date.now() - maxAge;
   const records = messages
-    .filter((message) => !wasCanceledWaiting(message) && !message.isErased)
+    .filter((message) => !wasCanceledWaiting(message) && !message.isErased && !message.isLetter)
     .filter((message) => message.attempt > 0 && message.settledAt.getTime() > since && isRecorded(message, kinds))
     .map((message) => recordOf(message, maxAttemptsOf(message.kind), recordedOf(message, kinds)));
   return records.length > 0 ? record(records) : Promise.resolve();

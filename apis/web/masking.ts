@@ -1,6 +1,7 @@
 // Applies a new `hide` to the titles and errors that are already stored. Nothing shows them until that is done.
 import { type HidingKind, noteMasked, readBacklogs } from '../../db/destination/masking/progress.ts';
 import { maskBacklog, type MaskingContext } from '../../db/destination/masking/texts.ts';
+import { readQuotedValues } from '../../desk/store/quoted-values.ts';
 import { isForeign, type Kinds, namesOf } from '../../messages/message-kind.ts';
 import { hideOf } from '../../messages/table-patterns.ts';
 import { inTime, shareReading } from '../../runtime/abort.ts';
@@ -34,8 +35,9 @@ function hidingKindsOf(kinds: Kinds): HidingKind[] {
 
 const keyOf = ({ name, hide }: HidingKind): string => JSON.stringify([name, hide]);
 
-export function createMasking(context: MaskingContext): Masking {
-  const { pool, kinds } = context;
+export function createMasking(given: Omit<MaskingContext, 'readLetters'> & { kinds: Kinds }): Masking {
+  const { pool, kinds } = given;
+  const context: MaskingContext = { ...given, readLetters: (kind, ids) => readQuotedValues(given, kind, ids) };
   const done = new Set<string>();
   let growing = new Set<string>();
   const isMasked = () => hidingKindsOf(kinds).every((kind) => done.has(keyOf(kind)));

@@ -92,11 +92,6 @@ export function createHandlers(options: HandlerOptions) {
     if (isFirstProgress(name))
       logger.warn({ kind: name }, 'ignoring the progress of messages that come from RabbitMQ. Give the kind a timeout');
   });
-  /** Belongs to no attempt, so each statement has its own session. */
-  const sharedQuery: JobContext['query'] = (text, values) => {
-    const session = options.openSession(cutOff);
-    return session.query<never>(text, values).finally(session.end);
-  };
   let turns = 0;
 
   const succeeded = ({ message, kind, deletion, startedAt, turn, sent }: Run, value: unknown): Attempt => {
@@ -231,7 +226,7 @@ export function createHandlers(options: HandlerOptions) {
         attempt,
         isLastAttempt: decide.isLastAttempt(message),
         results,
-        query: kind.sharesStatements ? sharedQuery : query,
+        query,
         log,
         send,
         services,

@@ -136,21 +136,6 @@ test('a handler that waits for the destination fails if the destination responds
   await expect(outcomeOf(asking, { timeout: 20, openSession, isAnswering })).rejects.toThrow(DestinationOutageError);
 });
 
-test('a statement that a handler runs for several messages is not dropped when its own job is aborted', async () => {
-  const signals: AbortSignal[] = [];
-  const job: Job = { onProgress: () => undefined };
-  function openSession(signal: AbortSignal) {
-    signals.push(signal);
-    return { query: () => Promise.resolve([]), finish: () => Promise.resolve(), end: () => undefined };
-  }
-  const message = messageOf((_, { query }) => query('select 1', []).then(() => ROW));
-  Object.assign((message.content as { kind: AnyKind }).kind, { sharesStatements: true });
-  const running = handlersWith({ openSession, jobOf: () => job })(message);
-  job.abort?.(new Error('the job was canceled'));
-  await running;
-  expect(signals.map(({ aborted }) => aborted)).toEqual([false]);
-});
-
 test('a handler that never gets a connection gives up without spending an attempt', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   onTestFinished(() => void vi.useRealTimers());

@@ -78,6 +78,11 @@ export function judge(
       else verdicts.unknown.push(messageId);
       continue;
     }
+    // A letter never runs, but the broker may still hold a ticket or a wake-up for one.
+    if (row.isLetter) {
+      verdicts.stale.push(messageId);
+      continue;
+    }
     let { members } = named;
     if (arrived?.version) {
       if (!row.version || arrived.version.number > row.version.number) {

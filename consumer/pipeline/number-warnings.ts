@@ -17,7 +17,6 @@ const NAME = /^(?!.*\d{4})[\p{L}_$][\p{L}\d_$ -]{0,62}$/u;
 export function createNumberWarnings(logger: Logger) {
   const checkedByKind = new Map<string, Set<string>>();
   return (kind: AnyKind, body: unknown): void => {
-    if (kind.forwardsBytes) return;
     const checked = checkedByKind.get(kind.name) ?? new Set();
     checkedByKind.set(kind.name, checked);
     const limit = Math.min(MAX_FIELDS, checked.size + MAX_PER_MESSAGE);

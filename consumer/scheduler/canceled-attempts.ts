@@ -35,7 +35,6 @@ export function countCanceledAttempts(context: RecordContext & Needs<'pool' | 'h
         const attempt = lost.get(messageId);
         lost.delete(messageId);
         if (!attempt || (rows.get(messageId)?.cycle ?? 0) <= attempt.message.cycle) continue;
-        if (context.kinds.get(attempt.message.kind)?.retriesBeginCycles) continue;
         if (await hold(() => hasRow(pool, IS_REUSED, [messageId])))
           await recordLastAttempts([{ ...messageAfter({ ...attempt, outcome: ABORTED }), wasAborted: true }], context);
       }
@@ -56,7 +55,7 @@ const UNRECORDED = `
 const FORGET = `
   delete from ingestion.unrecorded where (message_id, cycle, attempt) in (select * from unnest($1::uuid[], $2::integer[], $3::integer[]))`;
 
-/** Records the finished attempts that a cancel has overwritten, in case their consumer crashed before it did, and the deaths before retries of letters. */
+/** Records the finished attempts that a cancel has overwritten, in case their consumer crashed before it did. */
 export const unrecordedTask = (context: RecordContext & Needs<'pool'>): Task => ({
   name: 'unrecorded attempts',
   interval: INTERVAL,
@@ -70,11 +69,10 @@ export const unrecordedTask = (context: RecordContext & Needs<'pool'>): Task => 
       if (!row) return [];
       // After a reuse of the ID, the body belongs to another message.
       const reused = row.cycle !== last.cycle && { body: () => undefined, asciiBody: undefined, progress: undefined };
-      const body = last.error && context.kinds.get(row.kind)?.retriesBeginCycles ? { progress: undefined } : reused;
       return {
         ...row,
         ...last,
-        ...body,
+        ...reused,
         state: 'waiting',
         reason: undefined,
         error: last.error ?? undefined,

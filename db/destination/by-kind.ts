@@ -2,6 +2,7 @@
 import type { MessageState } from '../../messages/message.ts';
 import { type Pool, rowsOf } from '../pool.ts';
 import type { Death } from './dead-letters/dead-letters.ts';
+import { IS_WATCHED } from './dead-letters/letters-sql.ts';
 import { TOTALS_NOW } from './totals.ts';
 import { IS_RUNNING_JOB } from './scheduler/jobs.ts';
 import { IS_DEFERRED } from './scheduler/scheduled.ts';
@@ -58,20 +59,20 @@ export const countWaiting = (pool: Pool): Promise<WaitingCount[]> =>
               union all
               select kind, 0, 0, 0, -count(*), 0, null, count(*) from in_waits where not is_behind group by kind
               union all
-              select kind, count(*) filter (where source <> '${SEND_IN_SOURCE}' and not is_in_wait),
+              select kind, count(*) filter (where source <> '${SEND_IN_SOURCE}' and died_in is null and not is_in_wait),
                      count(*) filter (where not is_blocked and not is_in_wait), count(*) filter (where is_blocked and not is_in_wait),
                      -count(*) filter (where not is_deferred), -count(*) filter (where is_deferred),
                      min(due_at) filter (where not is_blocked and not is_behind and not is_in_wait
                                            and message_id not in (select message_id from ingestion.line e where ${IS_RUNNING_JOB})),
                      count(*) filter (where is_in_wait)
-                from (select m.message_id, m.kind, m.source, m.due_at, ${IS_DEFERRED} as is_deferred, w.message_id is not null as is_in_wait,
+                from (select m.message_id, m.kind, m.source, m.due_at, m.died_in, ${IS_DEFERRED} as is_deferred, w.message_id is not null as is_in_wait,
                              m.debounce is not null and exists (
                                select from ingestion.debounced d join ingestion.debounced o on o.key = d.key and o.n < d.n
                                 where d.message_id = m.message_id) as is_behind,
                              m.lane is not null and m.group_key <> '' and exists (
                                select from ingestion.groups g
                                 where g.lane = m.lane collate "C" and g.key = m.group_key and g.ready_at = 'infinity') as is_blocked
-                        from (select * from ingestion.messages where due_at <= now()) m
+                        from (select * from ingestion.messages m where due_at <= now() and not ${IS_WATCHED}) m
                         -- A full join cannot become a nested loop, however wrong the estimates are.
                         full join (select message_id from in_waits where is_behind) w on w.message_id = m.message_id offset 0) m
                group by kind) parts

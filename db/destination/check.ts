@@ -20,7 +20,7 @@ const TASKS = {
   [TOTALS_WAKE_UP]: 'exists (table ingestion.totals_changes)',
   [UNRECORDED_WAKE_UP]: 'exists (table ingestion.unrecorded)',
   [OVERDUE_WAKE_UP]:
-    '(select true from ingestion.messages where due_at < now() and lane is null order by due_at limit 1)',
+    '(select true from ingestion.messages where due_at < now() and lane is null and died_in is null order by due_at limit 1)',
 };
 const WAKE_UPS = Object.entries(TASKS).map(([name, condition]) => `case when ${condition} then '${name}' end`);
 

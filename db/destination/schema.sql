@@ -328,7 +328,7 @@ CREATE TABLE ingestion.matched_patterns (
 
 CREATE TABLE ingestion.message_bodies (
   message_id uuid NOT NULL, traceparent text, body bytea NOT NULL, progress json, is_received boolean,
-  kept_cycle integer, kept_until timestamp with time zone, late_attempt_at timestamp with time zone, life bigint,
+  kept_cycle integer, late_attempt_at timestamp with time zone, life bigint,
   CONSTRAINT message_bodies_pkey PRIMARY KEY (message_id)
 );
 
@@ -347,6 +347,7 @@ CREATE TABLE ingestion.messages (
   CONSTRAINT messages_check1 CHECK (((died_at IS NOT NULL) = (state = ANY (ARRAY['dead'::text, 'discarded'::text])))),
   CONSTRAINT messages_state_check CHECK ((state = ANY (ARRAY['waiting'::text, 'stored'::text, 'deleted'::text, 'dead'::text, 'discarded'::text]))) NOT VALID
 );
+CREATE INDEX jobs_due_outside ON ingestion.messages USING btree (due_at) WHERE ((due_at IS NOT NULL) AND (lane IS NULL) AND (died_in IS NULL));
 CREATE INDEX messages_by_freed_key ON ingestion.messages USING btree ((((debounce ->> 'key'::text))::uuid), freed_at) WHERE (freed_at IS NOT NULL);
 CREATE INDEX messages_by_group ON ingestion.messages USING btree (group_key, kind, ingestion.phase_of(state, reason, error_kind, attempt) COLLATE "C", COALESCE(due_at, changed_at)) WHERE (group_key <> ''::text);
 CREATE INDEX messages_by_phase ON ingestion.messages USING btree (kind COLLATE "C", ingestion.phase_of(state, reason, error_kind, attempt) COLLATE "C", COALESCE(due_at, changed_at));
@@ -359,7 +360,6 @@ CREATE INDEX messages_dead_in_group ON ingestion.messages USING btree (lane, die
 CREATE INDEX messages_dead_rows ON ingestion.messages USING btree (source) WHERE ((died_at IS NOT NULL) AND (row_key IS NOT NULL));
 CREATE INDEX messages_deferred ON ingestion.messages USING btree (kind, due_at, message_id) INCLUDE (source) WHERE ingestion.is_deferred(lane, version, attempt, due_at, changed_at);
 CREATE INDEX messages_due ON ingestion.messages USING btree (due_at) WHERE (due_at IS NOT NULL);
-CREATE INDEX messages_due_outside ON ingestion.messages USING btree (due_at) WHERE ((due_at IS NOT NULL) AND (lane IS NULL));
 CREATE INDEX messages_of_owner ON ingestion.messages USING btree (owner, first_seen_at, message_id) WHERE (owner IS NOT NULL);
 CREATE TRIGGER count_changed AFTER UPDATE ON ingestion.messages REFERENCING OLD TABLE AS old_rows NEW TABLE AS new_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.count_messages();
 CREATE TRIGGER count_gone AFTER DELETE ON ingestion.messages REFERENCING OLD TABLE AS old_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.count_messages();

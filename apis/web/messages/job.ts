@@ -70,7 +70,7 @@ export function actionsOf(message: KeptMessage | undefined, found: Found | undef
   const cancel = message.version ? [] : (['cancel'] as const);
   if (found?.jobState === 'running') return message.placement ? [...cancel] : [];
   const dueIn = message.dueAt.getTime() - Date.now();
-  if (!message.placement && dueIn < TICKET_MARGIN) return [];
+  if (!message.placement && !message.isLetter && dueIn < TICKET_MARGIN) return [];
   return dueIn > 0 ? [...cancel, 'run'] : [...cancel];
 }
 

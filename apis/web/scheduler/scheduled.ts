@@ -1,6 +1,6 @@
 import Type from 'typebox';
 import { readRunningJobs } from '../../../db/destination/scheduler/jobs.ts';
-import { cancelOrAbort, runMessageNow } from '../../../db/destination/scheduler/later.ts';
+import { cancelOrAbort, runNowForOperator } from '../../../db/destination/scheduler/later.ts';
 import { retryNow } from '../../../db/destination/scheduler/retries.ts';
 import { readScheduled } from '../../../db/destination/scheduler/scheduled.ts';
 import { retentionHint } from '../../../messages/retention.ts';
@@ -173,9 +173,7 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
     answer(request.params, (id) => cancelOrAbort(id, guard.actorOf(request).name, context)),
   );
   app.post('/v0/messages/:message_id/run', { onRequest, schema: runSchema }, (request) =>
-    answer(request.params, (id) =>
-      runMessageNow(id, guard.actorOf(request).name, context, undefined, request.query.step),
-    ),
+    answer(request.params, (id) => runNowForOperator(id, guard.actorOf(request).name, context, request.query.step)),
   );
   app.post('/v0/messages/retry', { onRequest, schema: retrySchema }, async (request) => {
     const { kind: name, rate } = request.body;
@@ -187,7 +185,7 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
     return { total, due_by: dueBy.toISOString() };
   });
 
-  type Result = Awaited<ReturnType<typeof cancelOrAbort | typeof runMessageNow>>;
+  type Result = Awaited<ReturnType<typeof cancelOrAbort | typeof runNowForOperator>>;
   async function answer(params: { message_id: string }, change: (id: string) => Promise<Result>) {
     const id = params.message_id.toLowerCase();
     const result = await onDestination(() => change(id));
@@ -203,7 +201,7 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
       throw new ApiError(
         409,
         'LETTER_SENT',
-        `Letter ${id} has already been sent back to its queue, so it can no longer be canceled. If it dies again, you can cancel its next retry or discard it.`,
+        `Letter ${id} has already been sent back to its queue, so you can no longer cancel it or run it now. If it dies again, you can cancel its next retry or discard it.`,
       );
     if (result === 'too_late')
       throw new ApiError(

@@ -8,7 +8,7 @@ import {
 import { type FailureStreak, findFailureStreaks, readRetryErrors } from '../../../db/destination/status/failures.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { storableError } from '../../../messages/failure.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
+import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { shownName } from '../../../messages/virtual-hosts.ts';
 import { byKind } from '../by-kind.ts';
 import type { Services } from '../services.ts';
@@ -19,7 +19,7 @@ const LONGEST_ERROR = 300;
 
 export async function readStreaks({ deskPool, kinds }: Pick<Services, 'deskPool' | 'kinds'>): Promise<FailureStreak[]> {
   const candidates = byKind(await countStates(deskPool), kinds)
-    .filter(([kind, own]) => kinds.get(kind) && own.some(({ state }) => state === 'waiting'))
+    .filter(([kind, own]) => kinds.get(kind) && !isForeign(kinds, kind) && own.some(({ state }) => state === 'waiting'))
     .map(([kind, own]) => ({ kind, names: [...new Set(own.map((one) => one.kind))] }));
   return findFailureStreaks(deskPool, candidates);
 }

@@ -88,7 +88,7 @@ const countsOf = (sends: string) => `
 
 type OfOperation = FateCounts & { operation: string };
 
-/** Leaves out the operations that have no such letters. An erased letter has lost its sends, and is not counted. */
+/** Leaves out the operations that have no such letters. */
 export async function countFates(pool: Pool, operations: readonly string[]): Promise<Map<string, FateCounts>> {
   const text = countsOf('ingestion.letter_sends s where s.operation = any ($1::uuid[])');
   const rows = operations.length > 0 ? await rowsOf<OfOperation>(pool, text, [operations]) : [];

@@ -1,6 +1,7 @@
 // Erases message content in the destination. The rows are kept, so the balance still adds up and duplicates are still detected.
 import type { MessageState } from '../../../messages/message.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { eraseLetters } from '../dead-letters/letter-content.ts';
 import { holdRetention } from '../retention/step.ts';
 import { WITHOUT_HISTORY } from './history.ts';
 import { followsRow, KEEPS_PARENT } from './lineage.ts';
@@ -115,6 +116,7 @@ export const eraseMessages = (
     await eraseDifferences(client, erased);
     const keepsKeys = erased.length < messages.length;
     await change(client, erase(by.actor, keepsKeys), erasable, { also: WITHOUT_BODIES, values: [erased] });
+    await eraseLetters(client, erased);
     await client.query('select ingestion.forget_waits($1::uuid[])', [erased]);
     await eraseRemarks(client, erased);
     await releaseGroups(client, erased);
@@ -189,18 +191,9 @@ async function eraseDifferences(client: PoolClient, messageIds: readonly string[
   );
 }
 
-/**
- * CTEs that delete the messages' bodies. For a dead letter that was sent back to another program, they also erase the stored route, except
- * for the queue name, which we need to recognize the message if it dies again. The database may be unable to decode the route's UTF-8 JSON,
- * so the regex works on hex. It matches `{"queue":"` and everything up to the first quote (22) not escaped by a backslash (5c).
- */
 const WITHOUT_BODIES = `
   bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),
-  unrecorded as (delete from ingestion.unrecorded where message_id = any ($1::uuid[])),
-  sends as (delete from ingestion.letter_sends where message_id = any ($1::uuid[])),
-  routes as (
-    update ingestion.sent_letters set route = coalesce(decode(substring(encode(route, 'hex') from '^.{20}(?:5c..|(?!22|5c)..)*22'), 'hex') || '}', route)
-     where message_id = any ($1::uuid[]))`;
+  unrecorded as (delete from ingestion.unrecorded where message_id = any ($1::uuid[]))`;
 
 /**
  * Redacts free text in the desk operations that affected these messages, and in their audit entries. An operation's title filter is erased

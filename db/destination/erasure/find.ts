@@ -14,8 +14,12 @@ const scan = (pool: Pool, text: string, values: unknown[]): Promise<string[]> =>
     return (await rowsOf<[string]>(client, { text, values, rowMode: 'array' })).flat();
   });
 
+/** The letters of other programs have no group, so the queue in which they died stands for it. */
 export const findInGroup = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
-  scan(pool, 'select message_id from ingestion.messages where group_key = $2 and kind = any ($1)', [kinds, group]);
+  scan(pool, 'select message_id from ingestion.messages where coalesce(died_in, group_key) = $2 and kind = any ($1)', [
+    kinds,
+    group,
+  ]);
 
 /** Finds the runs of these keyed schedules. */
 export const findRuns = (pool: Pool, kinds: readonly string[], schedules: readonly string[]): Promise<string[]> =>
@@ -37,7 +41,8 @@ export const findNearGroup = (pool: Pool, kinds: readonly string[], group: strin
   scan(
     pool,
     `select message_id from ingestion.messages m left join ingestion.message_bodies b using (message_id)
-      where kind = any ($1) and case when group_key is null then ${MAY_HAVE_CONTENT} else group_key <> $2 and (position($3 in b.body) > 0 or ingestion.is_schedule(group_key) and b.body is not null) end`,
+      where kind = any ($1) and died_in is null
+        and case when group_key is null then ${MAY_HAVE_CONTENT} else group_key <> $2 and (position($3 in b.body) > 0 or ingestion.is_schedule(group_key) and b.body is not null) end`,
     [kinds, group, Buffer.from(group)],
   );
 

@@ -1,5 +1,5 @@
--- How the commands for waiting messages apply to the letter of another program. It has no ticket and no place in the scheduler, but a row
--- in `letter_sends`. The sender locks only that row, so each function that changes a send relies on the send's own state.
+-- How cancels, "run now" and deletions apply to the letter of another program. While it waits, it has no ticket and no place in the scheduler,
+-- but a row in `letter_sends`. The sender locks only that row, so each function that changes a send relies on the send's own state.
 
 -- Whether a message is a letter whose send has started in its current cycle. It still waits while we watch it, but no command can stop it.
 create or replace function ingestion.is_sent_letter(m ingestion.messages) returns boolean language plpgsql as $$
@@ -27,5 +27,17 @@ begin
   )
   update ingestion.messages m set due_at = moved.due_at from moved where m.message_id = any (ids) and m.message_id = moved.message_id;
   return found;
+end
+$$;
+
+-- Deletes the rows that belong to letters whose messages have been deleted. A rebuild of `letter_fields` locks `letters`, so we delete the fields later.
+create or replace function ingestion.delete_letters(ids uuid[]) returns void language plpgsql as $$
+begin
+  delete from ingestion.letter_sends where message_id = any (ids);
+  delete from ingestion.letters where message_id = any (ids);
+  delete from ingestion.letter_fields where message_id = any (ids);
+  delete from ingestion.letter_edits where message_id = any (ids);
+  delete from ingestion.letter_deaths where message_id = any (ids);
+  delete from ingestion.letter_attempts where message_id = any (ids);
 end
 $$;

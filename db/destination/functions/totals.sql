@@ -53,6 +53,8 @@ begin
       from old_rows group by 1, 2, 3, 4, 5, 6, 7;
     -- A source may publish a deleted message again, with another body.
     delete from ingestion.message_bodies b using old_rows o where b.message_id = o.message_id;
+    outdated := array(select message_id from old_rows where died_in is not null);
+    if cardinality(outdated) > 0 then perform ingestion.delete_letters(outdated); end if;
   else
     insert into ingestion.totals_changes
     select kind, source, state, case when state = 'stored' then attempt end,

@@ -4,9 +4,7 @@ import type { AttemptRecord } from '../../../messages/attempt-record.ts';
 import { fieldsOf, MAX_KEPT_BYTES, parsedOfKept } from '../../../messages/body.ts';
 import { causeKey } from '../../../messages/cause.ts';
 import { hasCredentials } from '../../../messages/credentials.ts';
-import { withDecodedBody } from '../../../messages/fields/body.ts';
 import { type Mask, maskOf, maskUnknown, withResults } from '../../../messages/hide.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Message } from '../../../messages/message.ts';
 import { receivedOf } from '../../../messages/received.ts';
 import type { AttemptLog } from '../../attempt-log/attempt-log.ts';
@@ -20,13 +18,20 @@ import type { Backlog } from './progress.ts';
 
 export interface MaskingContext {
   pool: Pool;
-  kinds: Kinds;
   attemptLog: Pick<AttemptLog, 'prepare' | 'rewrite'>;
+  /** Yields the values that the texts of other programs' letters may quote. It leaves out the letters whose content is gone. */
+  readLetters: (kind: string, messageIds: readonly string[]) => AsyncIterable<[messageId: string, forms: unknown[]]>;
   stop: AbortSignal;
 }
 
-/** These tables have copies of a message's errors in this column. */
-const COPIES = { acts: 'error_message', letter_sends: 'why', awaited: 'error' };
+/** These columns have copies of a message's errors. */
+const COPIES = [
+  ['acts', 'error_message'],
+  ['awaited', 'error'],
+  ['letter_deaths', 'error'],
+  ['letter_deaths', 'stack'],
+  ['letter_sends', 'why'],
+] as const;
 /** We have written the errors for these reasons, and recognize some of them by their text. */
 const OWN_REASONS = ['canceled', 'erased', 'consumer_crashed'];
 const AT_ONCE = 200;
@@ -41,7 +46,7 @@ interface Stored extends QuotingTexts, Pick<Message, 'messageId' | 'progress'> {
   body: Buffer | null;
 }
 
-const ofCopies = Object.entries(COPIES).map(
+const ofCopies = COPIES.map(
   ([table, column]) =>
     `select ${column} from ingestion.${table} c where c.message_id = m.message_id and ${column} is not null`,
 );
@@ -61,19 +66,34 @@ const CANDIDATES = `
 /** `error` also removes all values if we cannot read the payload, as it does when an error is first stored. */
 type Masks = Record<'text' | 'error', Mask>;
 
-/** Returns undefined if the message has nothing to hide. Earlier errors may quote the bodies that an edit or an update has replaced. */
-async function masksOf(
-  { pool, kinds }: MaskingContext,
-  { name, hide }: Backlog,
-  stored: Stored,
-  body: Buffer | undefined,
-) {
-  const { messageId, isEdited, progress } = stored;
-  const ofEarlier =
-    'select body_before as body from ingestion.acts where message_id = $1 and octet_length(body_before) <= $2';
-  const earlier = isEdited ? await rowsOf<{ body: Buffer }>(pool, ofEarlier, [messageId, MAX_KEPT_BYTES]) : [];
-  const bodies = [...earlier.map((one) => one.body), ...(body ? [body] : [])];
-  const forms = bodies.map((one) => withDecodedBody(kinds.get(name), parsedOfKept(messageId, one)));
+const EARLIER_BODIES =
+  'select body_before as body from ingestion.acts where message_id = $1 and octet_length(body_before) <= $2';
+
+/** Yields each message with its parsed bodies. Earlier errors may quote the bodies that an edit or an update has replaced. */
+async function* withForms(
+  { pool, readLetters }: MaskingContext,
+  kind: string,
+  messages: readonly Stored[],
+): AsyncGenerator<[Stored, unknown[]]> {
+  const jobs = messages.filter(({ died_in: queue }) => queue === null);
+  for await (const [job, body] of withBodies(pool, jobs)) {
+    const { messageId, isEdited } = job;
+    const earlier = isEdited ? await rowsOf<{ body: Buffer }>(pool, EARLIER_BODIES, [messageId, MAX_KEPT_BYTES]) : [];
+    const bodies = [...earlier.map((one) => one.body), ...(body ? [body] : [])];
+    yield [job, bodies.map((one) => parsedOfKept(messageId, one))];
+  }
+  const letters = new Map(messages.flatMap((one) => (one.died_in === null ? [] : [[one.messageId, one] as const])));
+  if (letters.size === 0) return;
+  for await (const [messageId, forms] of readLetters(kind, [...letters.keys()])) {
+    const letter = letters.get(messageId);
+    letters.delete(messageId);
+    if (letter) yield [letter, forms];
+  }
+  for (const withoutContent of letters.values()) yield [withoutContent, []];
+}
+
+/** Returns undefined if the message has nothing to hide. */
+function masksOf({ hide }: Backlog, { progress }: Stored, forms: readonly unknown[]): Masks | undefined {
   if (hide.length === 0 && !forms.some(hasCredentials)) return undefined;
   const text = withResults(maskOf(hide, ...forms), hide, Object.values(progress?.results ?? {}));
   const isUnreadable = (form: unknown) => form === undefined || (receivedOf(form) && fieldsOf(form).data === undefined);
@@ -121,7 +141,7 @@ function maskedRecord(record: AttemptRecord, masks: Masks | undefined): AttemptR
 async function maskCopies(pool: Pool, copies: readonly { id: string; before: string; after: string }[]): Promise<void> {
   if (copies.length === 0) return;
   const values = (['id', 'before', 'after'] as const).map((field) => copies.map((copy) => copy[field]));
-  for (const [table, column] of Object.entries(COPIES))
+  for (const [table, column] of COPIES)
     await pool.query(
       `update ingestion.${table} c set ${column} = i.after from unnest($1::uuid[], $2::text[], $3::text[]) as i (id, before, after)
         where c.message_id = i.id and c.${column} = i.before`,
@@ -135,8 +155,8 @@ async function maskSome(context: MaskingContext, backlog: Backlog, ids: readonly
   const rows: MaskedTexts[] = [];
   const copies = [];
   const logged = new Map<string, Masks>();
-  for await (const [stored, body] of withBodies(pool, await rowsOf<Stored>(pool, STORED, [ids]))) {
-    const masks = await masksOf(context, backlog, stored, body);
+  for await (const [stored, forms] of withForms(context, backlog.name, await rowsOf<Stored>(pool, STORED, [ids]))) {
+    const masks = masksOf(backlog, stored, forms);
     if (!masks) continue;
     const id = stored.messageId;
     const row = maskedRow(stored, masks);

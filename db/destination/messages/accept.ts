@@ -8,9 +8,8 @@ import { addPendingEntries, pendingEntriesOf, PLACED_VALUES, PLACEMENT } from '.
 import { addReceived, topTypesOf } from '../totals.ts';
 import { keepBodies } from './bodies.ts';
 import { byMessageId, changedAmong, ID } from './change.ts';
-import { ARRIVED, DIED, ERROR } from './columns.ts';
+import { ARRIVED, ERROR } from './columns.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
-import { failureLineBefore } from './failures.ts';
 
 /** Per-statement limits. A single body may exceed the byte limit. */
 const BYTES_AT_ONCE = 16 * 1024 * 1024;
@@ -100,20 +99,12 @@ const RECEIVED: Columns<Received> = {
   title: ['text', ({ message }) => message.dead?.title ?? message.keptTitle],
   owner: ['text', ({ message }) => message.request?.owner],
   request_hash: ['uuid', ({ message }) => message.request?.hash],
-  ...columnsVia(({ message: { dead, retry } }: Received) => (retry ? { error: dead?.error } : (dead ?? {})), ERROR),
-  ...columnsVia(({ message: { dead } }: Received) => dead ?? {}, DIED),
-};
-const PLACED: Columns<Received> = {
-  ...RECEIVED,
-  cycle: ['int4', ({ message }) => message.retry?.cycle ?? 0],
-  attempt: ['int4', ({ message }) => (message.retry ? 1 : 0)],
-  failures: ['text', ({ message: one }) => one.retry && failureLineBefore(one.retry, one, one.dead?.error)],
+  ...columnsVia(({ message: { dead } }: Received) => dead ?? {}, ERROR),
 };
 
 function statementOf(isPlaced: boolean) {
-  const columns = isPlaced ? PLACED : RECEIVED;
   const bulk = bulkOf<Received>({
-    ...columns,
+    ...RECEIVED,
     ignored: ['int4', ({ message }) => Number(message.isIgnored)],
     ignored_type: ['text', ({ message }) => message.ignoredType],
     died_at: ['timestamptz', ({ message }) => message.dead?.at?.getTime()],
@@ -132,8 +123,8 @@ function statementOf(isPlaced: boolean) {
   };
   // Keep the bodies out of the first CTE, because PostgreSQL materializes it and would copy them.
   const text = `
-    with given as (select ${namesOf(columns)}, ignored, ignored_type, died_at, earlier, ${placement.join(', ')} from ${bulk.unnest()}),
-    inserted as (${insertOf(columns, 'given where message_id is not null order by message_id', start)}),
+    with given as (select ${namesOf(RECEIVED)}, ignored, ignored_type, died_at, earlier, ${placement.join(', ')} from ${bulk.unnest()}),
+    inserted as (${insertOf(RECEIVED, 'given where message_id is not null order by message_id', start)}),
     bodies as (
       insert into ingestion.message_bodies (message_id, traceparent, body, is_received)
       select message_id, traceparent, body, request_hash is null from ${bulk.unnest()} where ${isNew} on conflict (message_id) do nothing

@@ -86,7 +86,7 @@ export async function readOrigin(pool: Pool, messageId: string): Promise<unknown
 
 const BODIES_AT_ONCE = 5_000;
 
-/** Deletes the bodies of messages stored more than `after` ms ago, except bodies kept for a rerun, a resend or `keep.data`. */
+/** Deletes the bodies of messages stored more than `after` ms ago, except bodies kept for a rerun or for `keep.data`. */
 export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal): Promise<void> {
   for (let from: string | undefined = '00000000-0000-0000-0000-000000000000'; from !== undefined && !stop.aborted;) {
     const found: { rows: { last: string; looked: number }[] } = await pool.query({
@@ -101,7 +101,7 @@ export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal)
         ), gone as (
           delete from ingestion.message_bodies b using unkept p join ingestion.messages m using (message_id)
            where b.message_id = p.message_id and m.state in ('stored', 'deleted') and m.changed_at < now() - $2 * interval '1 ms'
-             and b.kept_cycle is distinct from m.cycle and (b.kept_until > now()) is not true
+             and b.kept_cycle is distinct from m.cycle
         )
         select message_id as last, (select count(*)::int from page) as looked from page order by message_id desc limit 1`,
       values: [from, after],

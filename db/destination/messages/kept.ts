@@ -97,12 +97,12 @@ export async function expireKept(pool: Pool, set: KeptSet, age: number): Promise
     delete from ingestion.${table} where message_id = any (array(
       select message_id from ingestion.${table} where kind = $1 and ${condition} and stored_at < now() - $2 * interval '1 ms'
        order by stored_at limit ${EXPIRED_AT_ONCE} for update skip locked))`;
-  // `forgetBodies` gets the bodies that are locked, or that a rerun or resend may need.
+  // `forgetBodies` gets the bodies that are locked, or that a rerun may need.
   const ofData = `
     with gone as (${expire('kept_data', 'true')} returning message_id), bodies as (
       delete from ingestion.message_bodies where message_id = any (array(
         select message_id from ingestion.message_bodies where message_id = any (array(table gone))
-           and kept_cycle is null and (kept_until > now()) is not true for update skip locked))
+           and kept_cycle is null for update skip locked))
     ) select from gone`;
   const { rowCount } = await (set.part === 'data'
     ? pool.query(ofData, [set.kind, age])

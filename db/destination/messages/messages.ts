@@ -52,6 +52,7 @@ const MESSAGE = selectionOf<MessageColumns>([
   ['m.erased_cycle', 'int4'],
   [`coalesce(b.life, round(date_part('epoch', m.first_seen_at) * 1e6))`, 'float8'],
   [`case when m.reason = 'canceled' then m.was_aborted end`, 'int4'],
+  ['case when m.died_in is not null then true end', 'int4'],
 ]);
 
 /** The select list for `messages m` plus `joinBodies`. Read it with `rowMode: 'array'`, which is much cheaper than one object per row. */
@@ -95,6 +96,7 @@ export function messageReader() {
     erasedCycle: number | null,
     life: number,
     wasAborted: number | null,
+    isLetter: number | null,
   ) => {
     now ??= Date.now();
     // Copy the bytes, because the driver may reuse its buffer. A string is cheaper to garbage-collect than a long-lived Buffer.
@@ -116,6 +118,7 @@ export function messageReader() {
       followsFailure: followsFailure === 1 || undefined,
       isErased: erasedCycle === cycle || undefined,
       wasAborted: wasAborted === 1 || undefined,
+      isLetter: isLetter === 1 || undefined,
       life,
       state: shared(state),
       settledAt: dateOf(settledAt),
@@ -255,14 +258,14 @@ export async function postponeMessages(pool: Pool, messages: readonly Message[],
 export const hasOverdue = (pool: Pool, overdue: number): Promise<boolean> =>
   hasRow(
     pool,
-    `select from ingestion.messages where due_at < now() - $1 * interval '1 ms' and lane is null order by due_at limit 1`,
+    `select from ingestion.messages where due_at < now() - $1 * interval '1 ms' and lane is null and died_in is null order by due_at limit 1`,
     [overdue],
   );
 
 /**
  * Passes overdue messages to `publishAgain`, then resets their due time so that the next sweep skips them. `overdue` is the minimum
- * lateness in ms. Ignores the excluded kinds, running attempts, and messages in the scheduler (which need no tickets). Resolves with the
- * number swept, or 0 if another process is already sweeping.
+ * lateness in ms. Ignores the excluded kinds, running attempts, and the messages that need no tickets: letters, and those in the
+ * scheduler. Resolves with the number swept, or 0 if another process is already sweeping.
  */
 export const sweepOverdue = (
   pool: Pool,
@@ -273,7 +276,7 @@ export const sweepOverdue = (
     if (!(await takesLock(client, 'order-ingestion sweep of overdue messages'))) return 0;
     // Publishing may exceed the usual idle-in-transaction timeout.
     await client.query(`set local idle_in_transaction_session_timeout to '2min'`);
-    const oldest = `where m.due_at < now() - $1 * interval '1 ms' and m.kind <> all ($3::text[]) and m.lane is null
+    const oldest = `where m.due_at < now() - $1 * interval '1 ms' and m.kind <> all ($3::text[]) and m.lane is null and m.died_in is null
                       and m.message_id not in (${CLAIMED_IDS}) and not ${AT_BREAKPOINT} order by m.due_at limit $2`;
     const messages = await selectMessages(client, oldest, [overdue, limit, except]);
     if (messages.length === 0) return 0;

@@ -59,15 +59,7 @@ const blankEdits = (acts: string) => `
     update ingestion.operations set body = null where id = any (array(select distinct operation from ${acts})) and body is not null
   )`;
 
-const WITH_MESSAGE = [
-  'commands',
-  'follow_ups',
-  'letters',
-  'letter_edits',
-  'letter_deaths',
-  'letter_sends',
-  'letter_attempts',
-].map(
+const WITH_MESSAGE = ['commands', 'follow_ups'].map(
   (table) =>
     `its_${table} as (delete from ingestion.${table} where message_id = any (array(select message_id from gone)))`,
 );
@@ -105,7 +97,7 @@ const IS_OLD_MESSAGE = `
   and (m.reused_as is null or not exists (select from ingestion.messages n where n.message_id = m.reused_as offset 0))`;
 
 const STATEMENTS: Record<Part, string> = {
-  // Deleting messages fires a trigger that deletes their bodies and lowers the totals. The balance still needs those counts, so we add them
+  // Deleting messages fires a trigger that deletes their content and lowers the totals. The balance still needs those counts, so we add them
   // back. We leave out the cause of failure, so that the desk does not show them. An expired dead letter counts as discarded from then on.
   messages: `
     horizons as materialized (select lane, source, ${HORIZON} as at from ingestion.horizons h),

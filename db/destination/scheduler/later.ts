@@ -58,7 +58,7 @@ export async function cancelMessage(
   }
 }
 
-/** Whether a message is another program's letter that we have sent back, so that it can no longer be canceled. */
+/** Whether a message is another program's letter that we have sent back, so that it can no longer be canceled or run. */
 export const isSentLetter = (pool: Pool, messageId: string): Promise<boolean> =>
   hasRow(pool, 'select from ingestion.messages m where message_id = $1 and ingestion.is_sent_letter(m)', [messageId]);
 
@@ -109,6 +109,12 @@ export async function runMessageNow(
     message && context.lanes.of(message.kind),
   ];
   return outcomeOf(context.pool, 'ingestion.run_message_now($1, $2, $3, $4, $5, $6)', values);
+}
+
+/** Like `runMessageNow`, but tells an operator if the message is a letter that we have already sent back. */
+export async function runNowForOperator(messageId: string, actor: string, context: LaterContext, step?: string) {
+  const outcome = await runMessageNow(messageId, actor, context, undefined, step);
+  return outcome === 'too_late' && (await isSentLetter(context.pool, messageId)) ? 'sent' : outcome;
 }
 
 const IS_REDELIVERED = `select from ingestion.commands where (message_id, action, issued) = ($1, 'run_now', $2)`;

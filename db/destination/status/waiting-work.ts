@@ -1,6 +1,7 @@
 // Finds the work that is due in the destination, and remembers since when work has not moved. All web processes share that memory, so they
 // agree, and a restart does not hide a standstill.
 import { type Pool, rowsOf } from '../../pool.ts';
+import { isUnsentOf } from '../dead-letters/letters-sql.ts';
 import { CLAIMED_IDS } from '../messages/claims.ts';
 import { SUSPICIOUS_LOSSES } from '../messages/crashes.ts';
 import { TOTALS_NOW } from '../totals.ts';
@@ -43,7 +44,7 @@ export interface DueWork {
   hasClaims: boolean;
   /** Identifies the oldest change that consumers have yet to review, while a wait is open. */
   firstWaitChange: string | null;
-  /** The running operations, except for canaries that wait for their messages. */
+  /** The running operations, except for canaries that wait for their messages, and redrives that wait for the sender of letters. */
   operations: { id: string; progress: string }[];
 }
 
@@ -64,7 +65,8 @@ const KINDS = `
     from (select kind, sum(messages) as waiting from ${TOTALS_NOW} t where state = 'waiting' group by kind having sum(messages) > 0) w`;
 const OPERATIONS = `
   select id, concat_ws(' ', taken, after_message_id) as progress from ingestion.operations
-   where finished_at is null and state = 'running' and (canary_step is null or canary_step > taken - canary_taken)`;
+   where finished_at is null and state = 'running' and (canary_step is null or canary_step > taken - canary_taken)
+     and not exists (select from ingestion.letter_sends s where ${isUnsentOf('operations.id')})`;
 
 export async function readDueWork(pool: Pool): Promise<DueWork> {
   const [row] = await rowsOf<DueWork>(pool, {
@@ -72,7 +74,7 @@ export async function readDueWork(pool: Pool): Promise<DueWork> {
     text: `
       with claimed (message_id) as materialized (${CLAIMED_IDS}), due as materialized (
         select * from (select message_id, kind, cycle, attempt, due_at from ingestion.messages
-                        where due_at <= now() and lane is null order by due_at limit ${MAX_DUE}) m
+                        where due_at <= now() and lane is null and died_in is null order by due_at limit ${MAX_DUE}) m
          where message_id not in (table claimed))
       select ${listOf(LANES)} as lanes, ${listOf(KINDS)} as kinds, ${listOf(OPERATIONS)} as operations, exists (table claimed) as "hasClaims",
              (select n::text from ingestion.wait_changes c where exists (select from ingestion.open_waits) order by xid, c.n limit 1) as "firstWaitChange"`,
