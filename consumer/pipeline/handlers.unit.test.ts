@@ -8,7 +8,7 @@ import { retryPolicyOf } from '../../messages/retries.ts';
 import { runSteps } from '../../messages/steps.ts';
 import { isForgotten } from '../../test/harness/garbage.ts';
 import { LONGEST_OVERTIME } from './deadlines.ts';
-import { createHandlers, type HandlerOptions, type Job } from './handlers.ts';
+import { createHandlers, type HandlerOptions } from './handlers.ts';
 import { createDecide } from './outcome.ts';
 import { DestinationOutageError } from '../outage/hold.ts';
 
