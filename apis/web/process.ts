@@ -258,10 +258,10 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       },
     });
     const showsFailures = login.reading !== 'login';
-    const parts = await webPartsOf(kinds);
+    const webParts = await webPartsOf(kinds);
     const audience = {
       ...shared,
-      attemptFields: parts.flatMap(({ attemptFields }) => attemptFields ?? []),
+      attemptFields: webParts.flatMap(({ attemptFields }) => attemptFields ?? []),
       showsFailures,
       hasLaxConsumer: masking.hasLaxConsumer,
       isIdle,
@@ -283,7 +283,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const laterTasks: (Task | undefined)[] = [
       monitor.task,
       monitor.snapshotsTask,
-      ...parts.map((part) => part.feedTask?.({ ...audience, pool: countingPool, maxAttempts })),
+      ...webParts.map((part) => part.feedTask?.({ ...audience, pool: countingPool, maxAttempts })),
       ...sourceApis.map((api) => extraRowsTask(api, { ...comparing, prefix: rabbitmq.prefix })),
       ...sourceApis.map((api) => spotCheckTask(api, comparing)),
       verifyTask({ ...comparing, sourceApis, interval: verifyInterval }),
