@@ -11,9 +11,12 @@ export interface Listener {
   started?: (message: Message) => unknown;
   /** Called when a handler has returned or failed. The outcome is not committed yet, and the database may still reject it. */
   ended?: (attempt: Attempt) => unknown;
-  /** Called after the outcomes of these attempts are committed. */
+  /**
+   * Called after the outcomes of these attempts are committed. This is the only event of `deadLettersOf`, whose outcome is `waiting` when a
+   * letter has been sent back, and `stored` when it was not seen again.
+   */
   settled?: (attempts: readonly Attempt[]) => unknown;
-  /** Called after `settled` when an attempt has made its job a dead letter. It is not called for imported dead letters, as of `deadLettersOf`. */
+  /** Called after `settled` when an attempt has made its job a dead letter. It is not called for imported dead letters. */
   dead?: (attempt: DeadAttempt) => unknown;
 }
 

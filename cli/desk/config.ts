@@ -42,8 +42,8 @@ const channelsIn = (env: NodeJS.ProcessEnv) => [
 ];
 
 /**
- * A desk that has already declared queues keeps them, because they may hold its messages. MongoDB and Kafka get their
- * records through such queues. Rejects if the database is unavailable.
+ * A desk that has already declared queues keeps them, because they may hold its messages. The settings for MongoDB and Kafka
+ * need such queues, too. Rejects if the database is unavailable.
  */
 export async function needsOwnQueues(env: NodeJS.ProcessEnv): Promise<boolean> {
   const { KAFKA_URL, ATTEMPT_LOG_URL } = settingsIn(env);

@@ -57,11 +57,7 @@ test('a desk works with exactly the permissions of its plan, declares no queue, 
     expect.stringMatching(/^ingestion\.ingestion_destination\./),
     'mail.ingestion-redrive.events',
   ]);
-  await eventually(async () =>
-    expect(
-      await queryOnce(database.url, `select from ingestion_log.attempts where document->>'outcome' = 'dead'`),
-    ).toHaveLength(2),
-  );
+  expect(await queryOnce(database.url, 'select from ingestion.letter_deaths where cycle = 1')).toHaveLength(2);
   await running.stop();
   // A desk has no config, and neither has this folder.
   const options = { cwd: import.meta.dirname, env: { ...withoutSettings(process.env), ...limited } };

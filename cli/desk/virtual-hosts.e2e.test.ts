@@ -155,7 +155,7 @@ test('a retry that waits for a deleted virtual host holds up no other', async ()
   await gone.remove();
   await retry(ofGone);
   await eventually(async () =>
-    expect(await query('select from ingestion.groups where held_for is not null')).toHaveLength(1),
+    expect(await query('select from ingestion.queues where retries_wait_for is not null')).toHaveLength(1),
   );
   await retry(ofHome);
   await eventually(() => expect(home.service.counts()).toEqual({ hopeless: 2 }));
