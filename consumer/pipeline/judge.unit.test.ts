@@ -93,3 +93,8 @@ test('a stored message without a body is finished with that of its delivery', ()
   const [message] = verdictOn(row, deliveryOf(ORDER, { earlier: 1 })).finish;
   expect(message).toMatchObject({ state: 'stored', content: { message: ORDER } });
 });
+
+test.each([0, 1])('a ticket for a letter does nothing after %i earlier deliveries', (earlier) => {
+  const letter = { ...rowAt('waiting', 0, 1), isLetter: true };
+  expect(nameOf(verdictOn(letter, ticketOf(ID, 1, 0, earlier)))).toBe('stale');
+});

@@ -130,7 +130,8 @@ test('finished messages go when their time is over, unless something still needs
   await insert('message_bodies', { message_id: discarded, body: '{}' });
   await insert('follow_ups', { message_id: discarded, parent_id: recent, cycle: 0, attempt: 1, call: 0 });
   await insert('commands', { message_id: discarded, action: 'cancel', issued: Date.now() * 1_000, frees_key: true });
-  await insert('sent_letters', { message_id: discarded, cycle: 1, body_hash: recent, death_hash: recent, route: '{}' });
+  const letter = await addMessage('discarded', 91, { died_in: 'billing' });
+  await insert('letter_sends', { message_id: letter, cycle: 1, origin: 'retry', state: 'died_again', queue: 1 });
   await addMessage('stored', 31, { kind: 'email', reused_as: randomUUID() });
   await addMessage('discarded', 91, { kind: 'unreadable' });
   await addMessage('deleted', 31, { ...row, content: null });
@@ -139,7 +140,7 @@ test('finished messages go when their time is over, unless something still needs
   const names = new Map(Object.entries(staying).map(([name, id]) => [id, name]));
   const left = (await column('select message_id from ingestion.messages')).map((id) => names.get(String(id)));
   expect(left.sort()).toEqual(Object.keys(staying).sort());
-  for (const table of ['message_bodies', 'follow_ups', 'commands', 'sent_letters'])
+  for (const table of ['message_bodies', 'follow_ups', 'commands', 'letter_sends'])
     expect(await column(`select message_id from ingestion.${table}`), table).toEqual([]);
   const offered = await countLetters(pool);
   expect(offered.map(({ kind }) => kind)).not.toContain('unreadable');

@@ -29,6 +29,11 @@ describe('a letter that was sent back', () => {
     expect(await letters('')).toMatchObject([{ state: 'waiting' }]);
   });
 
+  test('cannot be run now', async () => {
+    const { id, post } = await startWatching();
+    expect(await post(`/v0/messages/${id}/run`, {})).toMatchObject({ statusCode: 409, code: 'LETTER_SENT' });
+  });
+
   test('cannot be canceled by an application or in SQL', async () => {
     const { id, pool, letters } = await startWatching();
     expect(await cancelIn(pool, id)).toBe('too_late');

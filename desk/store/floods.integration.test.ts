@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { MAX_HELD_LETTERS } from '../../messages/foreign-death.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import { readFloods } from './floods.ts';
+import { insertRetriedLetter } from './rows.fixture.ts';
 
 const { pool } = await openEndput();
 const SOURCE = 'queue:billing.dlq';
@@ -30,15 +31,8 @@ test.each([
   ['watching', {}],
   ['sending', { [SOURCE]: MAX_HELD_LETTERS }],
   ['died_again', { [SOURCE]: MAX_HELD_LETTERS }],
-])('if the send of the letter that reaches the limit is %s, the floods are %o', async (state, expected) => {
+] as const)('if the send of the letter that reaches the limit is %s, the floods are %o', async (send, expected) => {
   await addTotal('dead', MAX_HELD_LETTERS - 1);
-  await pool.query(
-    `with letter as (
-       insert into ingestion.messages (message_id, kind, source, state, due_at)
-       values (gen_random_uuid(), 'letters', $1, 'waiting', now()) returning message_id)
-     insert into ingestion.letter_sends (message_id, cycle, attempt, origin, state, kind, queue, dead_letter_queue)
-     select message_id, 1, 0, 'redrive', $2, 'letters', 'billing', 'billing.dlq' from letter`,
-    [SOURCE, state],
-  );
+  await insertRetriedLetter(pool, { send });
   expect(await floods()).toEqual(expected);
 });

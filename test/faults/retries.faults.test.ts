@@ -34,10 +34,10 @@ const NOTE_UNKNOWN = `
 
 const LETTERS = `
   select message_id as id, substring(title from '\\S+$') as name, state, m.cycle, error_message as error,
-         coalesce(cardinality(repeated), 0) as repeats,
+         (select coalesce(sum(repeats), 0)::int from ingestion.letter_sends where message_id = m.message_id) as repeats,
          array(select why from public.ever_unknown where message_id = m.message_id) as doubts,
          exists (select from ingestion.letter_sends where (message_id, cycle, state) = (m.message_id, m.cycle, 'unknown')) as "isUnknown"
-    from ingestion.messages m left join ingestion.sent_letters using (message_id)`;
+    from ingestion.messages m`;
 
 function expectNone<L extends Letter>(
   find: (message: Served, letters: readonly L[]) => string[],

@@ -3,6 +3,7 @@ import { pino } from 'pino';
 import type { Static, TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { expect, onTestFinished } from 'vitest';
+import { findQueueIds } from '../../../desk/store/queues.ts';
 import type { Fate } from '../../../db/destination/dead-letters/fates.ts';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
 import { settle as settleAttempts } from '../../../db/destination/messages/settle.ts';
@@ -126,9 +127,9 @@ export async function createDeskWithLetters(broker: RunningBroker) {
            update messages m set state = 'dead', due_at = null, died_in = 'billing', died_of = 'rejected', died_at = a.died_at, reason = a.reason,
                   error_kind = a.error_kind, error_message = a.error_message, cause_key = md5(a.error_message)::uuid
              from acts a where a.operation = m.operation and a.message_id = m.message_id and m.message_id = any ($1) returning m.*)
-         insert into letter_sends (message_id, operation, cycle, attempt, origin, state, kind, queue, dead_letter_queue, why, ended_at)
-         select message_id, operation, cycle, attempt, 'redrive', $2, kind, 'billing', 'billing.dlq', $3, now() from returned`,
-        [ids, state, why],
+         insert into letter_sends (message_id, operation, cycle, origin, state, queue, why, ended_at)
+         select message_id, operation, cycle, 'redrive', $2, $4, $3, now() from returned`,
+        [ids, state, why, (await findQueueIds(pool, 'order', ['billing']))('billing')],
       );
     },
     /** Removes the tickets from `primary_queue` and returns their contents. */

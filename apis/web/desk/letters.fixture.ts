@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { saveOrigin, saveVirtualHost } from '../../../desk/store/origins.ts';
+import { insertContent } from '../../../desk/store/rows.fixture.ts';
 import { createCountingPool } from '../../../db/destination/pool.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { kindsOf } from '../../../messages/message-kind.ts';
@@ -49,15 +50,14 @@ export function useQueueLetters() {
   async function addLetters(queue: string, letters: Letters = {}): Promise<void> {
     const { count = 1, state = 'dead', cause = 'rejected', secondsAgo = 0, body = () => ({}) } = letters;
     const kind = queue.endsWith('@staging') ? STAGING : 'letters';
-    const received = { bytes: '', rawProperties: 'AAA=', death: { hashes: {} } };
-    const bodies = Array.from({ length: count }, (_, n) => Buffer.from(JSON.stringify({ data: body(n), received })));
+    const bodies = new Map(
+      Array.from({ length: count }, (_, n) => [randomUUID(), Buffer.from(JSON.stringify(body(n)))]),
+    );
+    await insertContent(pool, { kind, queue: queue.replace(/@staging$/, '') }, bodies);
     await pool.query(
-      `with letters as materialized (
-         select gen_random_uuid() as id, body, now() - $6::int * interval '1 s' as died,
-                timestamptz '2026-01-01' + n * interval '1 s' / cardinality($5::bytea[]) as first_seen
-           from unnest($5::bytea[]) with ordinality as b (body, n)
-       ), bodies as (
-         insert into ingestion.message_bodies (message_id, body) select id, body from letters
+      `with letters as (
+         select id, now() - $6::int * interval '1 s' as died, timestamptz '2026-01-01' + n * interval '1 s' / cardinality($5::uuid[]) as first_seen
+           from unnest($5::uuid[]) with ordinality as i (id, n)
        )
        insert into ingestion.messages (message_id, kind, source, state, cycle, attempt, title, died_in, died_of, first_seen_at, due_at,
                                        died_at, reason, error_kind, error_message, cause_key)
@@ -65,7 +65,7 @@ export function useQueueLetters() {
               case when $3 = 'waiting' then now() end, death.*
          from letters left join lateral (
                 select died, 'attempts_exhausted', 'transient', 'error in ' || $2, md5($4::text)::uuid where $3 = 'dead') death on true`,
-      [kind, queue, state, cause, bodies, secondsAgo],
+      [kind, queue, state, cause, [...bodies.keys()], secondsAgo],
     );
   }
   return { pool: () => pool, addLetters };

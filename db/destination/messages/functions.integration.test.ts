@@ -30,8 +30,10 @@ const sql =
 const IN_FUTURE = `update messages set due_at = due_at + '100 years' where message_id = $1`;
 const RUNNING = `insert into line (message_id, lane, group_key, lease, until, job_lease, job_cycle, job_attempt)
                  values ($1, 'old', 'old', 1, 'infinity', 1, 2, 3)`;
-const SENDING = `insert into letter_sends (message_id, cycle, attempt, origin, state, kind, queue, dead_letter_queue)
-                 values ($1, 2, 3, 'redrive', 'sending', 'old', 'billing', 'billing.dlq')`;
+const LETTER = { lane: null, group_key: null, died_in: 'billing' };
+const withSend = (state: string) => `
+  insert into letter_sends (message_id, cycle, origin, state, queue, due_at)
+  select message_id, cycle, 'retry', '${state}', 1, due_at from messages where message_id = $1 and state = 'waiting'`;
 const WITH_OWN_KEY = `update messages set debounce = json_build_object('key', message_id, 'wait', 86400000) where message_id = $1`;
 const SEND = `select send_in('new', json_build_array(json_build_object('id', $1::uuid, 'body', encode('new', 'base64')))::text, 1)`;
 const RUN_NOW = sql(`select run_message_now($1, 2, 3, 'ann', null, 'new')`);
@@ -70,10 +72,16 @@ const replaceAt = (issued: number) =>
 const CASES: Record<string, Case> = {
   'mark_canceled 1, for a waiting message': { run: cancelAt(3), changes: { waiting: CANCELED } },
   'mark_canceled 1, too late': { run: cancelAt(3), setUp: RUNNING, changes: {} },
+  'mark_canceled 1, for a letter whose send is due': {
+    run: cancelAt(3),
+    given: LETTER,
+    setUp: withSend('due'),
+    changes: { waiting: CANCELED },
+  },
   'mark_canceled 1, not for a letter that is being published': {
-    run: sql(SENDING, `select abort_job($1, 'ann', 'canceled by ann', '${NEW}')`),
-    setUp: RUNNING,
-    given: JOB,
+    run: cancelAt(3),
+    given: LETTER,
+    setUp: withSend('sending'),
     changes: {},
   },
   'mark_canceled 1, after a timeout': {
@@ -112,6 +120,12 @@ const CASES: Record<string, Case> = {
     setUp: IN_FUTURE,
     changes: { waiting: { ...NOTIFIED, due_at: 'now' } },
     unless: [...MOVED, 'error_kind = null'],
+  },
+  'hasten_sends 1': {
+    run: sql(withSend('due'), `select run_message_now($1, 2, 3, 'ann', null, 'new')`),
+    given: LETTER,
+    setUp: IN_FUTURE,
+    changes: { waiting: { due_at: 'now' } },
   },
   'reuse_id 1, for a publisher': { ...REUSE, run: replaceAt(6) },
   'reuse_id 1, for a message from before the cancel': { ...REUSE, run: replaceAt(4), changes: {} },

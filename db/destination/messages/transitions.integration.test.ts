@@ -6,7 +6,6 @@ import { ERASED_TEXT } from '../../../messages/erased.ts';
 import type { KeptMessage, MessageState } from '../../../messages/message.ts';
 import { openEndput } from '../../../test/harness/databases.ts';
 import { rowsOf } from '../../pool.ts';
-import { eraseMessages } from '../erasure/erase.ts';
 import { change, deleteOf, type Transition } from './change.ts';
 import {
   type Case,
@@ -390,22 +389,3 @@ test.each(STATES)('a %s message is deleted unless it waits', async (state) => {
   await pool.query(deleteOf('message_id = $1'), [messageId]);
   expect((await read(pool, messageId)) !== undefined).toBe(state === 'waiting');
 });
-
-test.each(['orders', '', ',', 'a",', 'a","b', 'a\\', 'B ¢ 注文 😀'])(
-  'an erasure keeps only the queue %j of a route',
-  async (queue) => {
-    for (const route of [{ queue }, { queue, routingKey: 'ann' }]) {
-      const { messageId } = await insert(pool, { ...rowIn('stored'), version: null, row_key: null });
-      await pool.query('insert into sent_letters values ($1, 1, $1, $1, $1, $2)', [
-        messageId,
-        Buffer.from(JSON.stringify(route)),
-      ]);
-      const by = { actor: 'ann', comment: 'test' };
-      await eraseMessages(pool, { messageIds: [messageId], orphans: [], backlogged: [], withFollowUps: false, by });
-      const [row] = await rowsOf<{ route: Buffer }>(pool, 'select route from sent_letters where message_id = $1', [
-        messageId,
-      ]);
-      expect(row?.route.toString()).toBe(JSON.stringify({ queue }));
-    }
-  },
-);

@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 import { silent } from '../../../apis/web/dead-letters/letters.fixture.ts';
 import { definitionOf } from '../../../cli/desk/config.ts';
 import { createWebPool } from '../../../db/destination/pool.ts';
-import { readHeldGroups } from '../../../db/destination/scheduler/held.ts';
+import { readWaitingRetries } from '../../../desk/store/retried.ts';
 import { defineConfig, startConsumer, startWeb } from '../../../index.ts';
 import { DESK_KIND } from '../../../messages/virtual-hosts.ts';
 import { closeQuietly } from '../../../rabbitmq/connection.ts';
@@ -125,7 +125,7 @@ export async function openDesk(nodes: Nodes, { type, on, connectsTo }: Layout, c
 
   service.produce();
   await service.answerAll('reject');
-  await untilAll({ state: 'waiting', cycle: 1, send: null });
+  await untilAll({ state: 'waiting', cycle: 1, send: 'due' });
 
   return {
     ...{ service, untilAll },
@@ -139,8 +139,6 @@ export async function openDesk(nodes: Nodes, { type, on, connectsTo }: Layout, c
       await pool.query(`update ingestion.letter_sends set watch_until = now() where state = 'watching'`);
     },
     untilHeldBecause: (why: string) =>
-      eventually(async () =>
-        expect((await readHeldGroups(pool, 10, undefined)).map((group) => group.service).join()).toContain(why),
-      ),
+      eventually(async () => expect(JSON.stringify(await readWaitingRetries(pool))).toContain(why)),
   };
 }

@@ -41,7 +41,7 @@ async function* waitsWithRetries(desk: Desk): Script {
   yield 'stop the node';
   await desk.makeRetriesDue();
   await desk.untilHeldBecause('the dead-letter queue billing.dlq is down');
-  await desk.untilAll({ state: 'waiting', send: null });
+  await desk.untilAll({ state: 'waiting', send: 'due' });
   await desk.service.expectDeliveriesOfEach(1);
   yield 'start the node';
   await expectStored(desk, 2);
@@ -89,7 +89,7 @@ async function* goesOnRetrying(desk: Desk): Script {
   await sendRetries(desk);
   yield 'stop the node';
   await desk.service.answerAll('reject');
-  await desk.untilAll({ state: 'waiting', cycle: 2, send: null });
+  await desk.untilAll({ state: 'waiting', cycle: 2, send: 'due' });
   await desk.makeRetriesDue();
   await expectStored(desk, 3);
   yield 'start the node';
