@@ -1,9 +1,8 @@
 // Hides the headers of a received message that look like credentials. That needs no option, and the stored message keeps them.
-import { isUtf8 } from 'node:buffer';
 import { HIDDEN } from '../runtime/added-values.ts';
 import { rememberingAll } from '../runtime/remembering.ts';
-import { BodyError, DEEPEST_NESTING, fieldsOf } from './body.ts';
-import { createFinder, maskSpans, mergeSpans } from './find-values.ts';
+import { DEEPEST_NESTING, fieldsOf } from './body.ts';
+import { createFinder, maskSpans } from './find-values.ts';
 import { inheritLongNumbers } from './json.ts';
 import { looksSecret } from './secret-names.ts';
 
@@ -64,41 +63,17 @@ export const credentialsOf = (envelope: unknown): string[] =>
     .flatMap((value) => [value, ...value.split(';').map((part) => part.replace(/^\s*[\w.-]+[ =]/, ''))])
     .filter((value) => value.length >= SHORTEST);
 
-/** Returns the same envelope if it has no credentials. Frameworks copy headers into their wrappers, so the payload of a letter is masked, too. */
+/** Returns the same envelope if it has no credentials. */
 export function hideCredentials(envelope: unknown): unknown {
   const { headers, hidden } = splitHeaders(envelope);
   if (hidden.length === 0) return envelope;
   const find = createFinder(credentialsOf(envelope));
-  const maskPayload = (text: string) => maskSpans(text, find(text, 'whole'));
-  const maskMetadata = (text: string) => maskSpans(text, find(text));
   const { received, ...rest } = fieldsOf(envelope);
-  const { bytes, text, ...metadata } = fieldsOf(received);
-  const isLetter = metadata.death !== undefined;
-  const shown = inheritLongNumbers(rest, envelope);
-  return Object.assign(fieldsOf(isLetter ? maskStrings(shown, maskPayload) : shown), {
-    received: {
-      ...fieldsOf(maskStrings({ ...metadata, headers, rawProperties: undefined }, maskMetadata)),
-      text: typeof text === 'string' ? maskPayload(text) : text,
-      bytes: isLetter && typeof bytes === 'string' ? maskBase64(bytes, maskPayload) : bytes,
-    },
-  });
+  const { bytes, ...metadata } = fieldsOf(received);
+  const shown = maskStrings({ ...metadata, headers }, (text) => maskSpans(text, find(text)));
+  return inheritLongNumbers({ ...rest, received: { ...fieldsOf(shown), bytes } }, envelope);
 }
 
-const maskStrings = (value: unknown, mask: (text: string) => string): unknown =>
+/** Copies a JSON object, and masks each string in it. */
+export const maskStrings = (value: unknown, mask: (text: string) => string): unknown =>
   replaceIn(value, (_, part) => (typeof part === 'string' ? mask(part) : undefined));
-
-function maskBase64(base64: string, mask: (text: string) => string): string {
-  const bytes = Buffer.from(base64, 'base64');
-  return isUtf8(bytes) ? Buffer.from(mask(bytes.toString())).toString('base64') : base64;
-}
-
-/** Puts the credentials back into the edited text of a payload. Throws a `BodyError` if we cannot tell which one belongs where. */
-export function restoreCredentials(envelope: unknown, original: string, edited: string): string {
-  const spans = mergeSpans(createFinder(credentialsOf(envelope))(original, 'whole'));
-  const parts = edited.split(HIDDEN);
-  if (spans.length === 0 || parts.length === 1) return edited;
-  if (parts.length !== spans.length + 1)
-    throw new BodyError(`the body repeats the credentials of its headers, so keep each ${HIDDEN}, or replace them all`);
-  const values = spans.map(({ from, to }) => original.slice(from, to));
-  return parts.map((part, n) => part + (values[n] ?? '')).join('');
-}

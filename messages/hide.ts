@@ -20,7 +20,7 @@ export type Mask = (text: string, only?: 'whole') => string;
 /** These paths belong to the envelope, so they stay visible even if `hide` lists a field with the same name. */
 const ENVELOPE = /^\.(?:message_id|schema_version|origin(?:\..*)?|data|key|key_data|received)$/;
 /** Metadata that may echo payload values, such as a header containing an error message or task arguments. */
-const REPEATING = /^\.received\.(?!(?:bytes|text|rawproperties|type|action|queue|exchange)$)/;
+const REPEATING = /^\.received\.(?!(?:bytes|type|action|queue|exchange)$)/;
 
 /** Validates the `hide` option. */
 export function faultsOfHidden({ hide, verbatim }: { hide?: unknown; verbatim?: true }): string[] {
@@ -49,29 +49,37 @@ export function jsonIn(text: string): object | undefined {
   }
 }
 
-/** Programs wrap a failed message in many ways, and often encode it. These are the ways in which `{` and `[` can begin in Base64. */
-const jsonInBase64 = (text: string): object | undefined =>
-  /^(e[wy3]|W[wy-z0-3])[\w+/=\s-]+$/.test(text) ? jsonIn(Buffer.from(text, 'base64').toString()) : undefined;
+/** Says where a body can have hidden values that their names don't reveal. Paths are in lowercase, such as `.data.card`. */
+export interface Shape {
+  /** Whether the values here have no names, so that each could be a hidden field. */
+  isUnnamed: (path: string) => boolean;
+  /** Whether a string here may quote hidden values. */
+  mayRepeat: (path: string) => boolean;
+  /** Parses the JSON that a string here contains. */
+  jsonIn: (text: string, path: string) => object | undefined;
+}
+
+export const SHAPE_OF_JOBS: Shape = { isUnnamed: () => false, mayRepeat: (path) => REPEATING.test(path), jsonIn };
 
 /** Copies a body, replacing every non-null hidden field and anything nested too deeply. `mask` redacts strings that may quote hidden values. */
-function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => unknown, mask?: Mask): unknown {
+export function replaceHidden(
+  hide: Hide,
+  root: unknown,
+  replace: (value: unknown) => unknown,
+  shape = SHAPE_OF_JOBS,
+  mask?: Mask,
+): unknown {
   const endings = hide.map((name) => `.${name.toLowerCase()}`);
   const isHidden = (path: string) => endings.some((ending) => path.endsWith(ending)) && !ENVELOPE.test(path);
-  const { data, received } = fieldsOf(root);
-  const isForeign = hide.length > 0 && fieldsOf(received).death !== undefined;
-  // An unnamed value, such as a positional task argument, could be any hidden field, so treat it as hidden.
-  const isUnnamed = (path: string) => isForeign && /^\.data(.*\.args)?$/.test(path) && isObject(data);
-  // Metadata may quote hidden values. So may the data of another program's dead letter, because some frameworks write their errors into it.
-  const mayRepeat = (path: string) => REPEATING.test(path) || (isForeign && path.startsWith('.data'));
   const ancestors = new Set<unknown>();
   const visit = (value: unknown, path: string): unknown => {
     if (value === null || value === undefined) return value;
-    if (isHidden(path) || (isUnnamed(path) && !isObject(value))) return replace(value);
+    if (isHidden(path) || (shape.isUnnamed(path) && !isObject(value))) return replace(value);
     if (typeof value === 'string') {
-      const inner = jsonIn(value) ?? (isForeign && mayRepeat(path) ? jsonInBase64(value) : undefined);
+      const inner = shape.jsonIn(value, path);
       const shown = visit(inner, path);
       const text = isDeepStrictEqual(shown, inner) ? value : writeJson(shown);
-      return mask && mayRepeat(path) ? mask(text) : text;
+      return mask && shape.mayRepeat(path) ? mask(text) : text;
     }
     if (!isObject(value) || value instanceof Date || isError(value) || ArrayBuffer.isView(value)) return value;
     if (ancestors.has(value) || ancestors.size > DEEPEST_NESTING) return HIDDEN;
@@ -93,18 +101,12 @@ export const hideFields = (hide: Hide, data: unknown): unknown =>
 /** Redacts a parsed body. Drops a received message's raw payload, which holds the same data in a format we cannot redact. */
 export function hideInBody(hide: Hide, body: unknown): unknown {
   if (!isObject(body)) return HIDDEN;
-  // Another program's dead letter may quote hidden values in its headers. If its payload is unreadable, we don't know those values, so
-  // `maskOfBody` masks everything that looks like a value.
-  const mask = fieldsOf(body.received).death ? maskOfBody(hide, body) : maskOf(hide, body);
-  const shown = fieldsOf(replaceHidden(hide, hideCredentials(body), () => HIDDEN, mask));
+  const shown = fieldsOf(replaceHidden(hide, hideCredentials(body), () => HIDDEN, SHAPE_OF_JOBS, maskOf(hide, body)));
   if (hide.length > 0 && typeof shown.data === 'string') shown.data = HIDDEN;
   if (isObject(shown.received)) {
     const { error } = shown.received;
     Object.assign(shown.received, {
       bytes: undefined,
-      text: undefined,
-      storedData: undefined,
-      rawProperties: undefined,
       error: typeof error === 'string' ? maskUnknown(error) : error,
     });
   }
@@ -113,9 +115,9 @@ export function hideInBody(hide: Hide, body: unknown): unknown {
 
 /**
  * Replaces the placeholders left in an edited body with the values from `original`. Throws a `BodyError` if a placeholder is ambiguous,
- * because guessing could mix up two people's data.
+ * because guessing could mix up two people's data. `redacted` is the original as the operator has seen it.
  */
-export function restoreHidden(hide: Hide, edited: unknown, original: unknown): unknown {
+export function restoreHidden(hide: Hide, edited: unknown, original: unknown, redacted = hideInBody(hide, original)): unknown {
   const restore = (now: unknown, before: unknown, shown: unknown, path: string): unknown => {
     const refuse = (why: string) => new BodyError(`${path.slice(1)} ${why}. Replace ${HIDDEN} with the values`);
     if (typeof now === 'string' && now.includes(HIDDEN)) {
@@ -134,7 +136,7 @@ export function restoreHidden(hide: Hide, edited: unknown, original: unknown): u
     const restored = Array.isArray(now) ? entries.map(([, value]) => value) : Object.fromEntries(entries);
     return inheritLongNumbers(inheritLongNumbers(restored, now), before, (name) => now[name] === HIDDEN);
   };
-  return restore(edited, original, hideInBody(hide, original), '');
+  return restore(edited, original, redacted, '');
 }
 
 /** Whether an operator's edit may have reordered an array: its length changed, or at least two items changed and so may have been swapped. */
@@ -147,20 +149,23 @@ const isRearranged = (now: readonly unknown[], shown: unknown): boolean =>
  * Returns a mask that redacts a message's hidden values and credentials, and whatever a text gives as the value of a hidden field. On first
  * use, it collects the values from all the given representations of the message.
  */
-export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
+export const maskOf = (hide: Hide, ...forms: unknown[]): Mask =>
+  lazyMask(hide, () => forms.flatMap((form) => hiddenValuesIn(hide, form)));
+
+/** Lists the credentials and the hidden values of a body. */
+export function hiddenValuesIn(hide: Hide, body: unknown, shape = SHAPE_OF_JOBS): unknown[] {
+  const values: unknown[] = credentialsOf(body);
+  if (hide.length === 0) return values;
+  replaceHidden(hide, body, (value) => values.push(value), shape);
+  const { data } = fieldsOf(body);
+  return typeof data === 'string' ? [...values, valuesOfText(data)] : values;
+}
+
+/** Like `maskOf`, for the values that `findValues` returns on first use. */
+export function lazyMask(hide: Hide, findValues: () => unknown[]): Mask {
   let mask: Mask | undefined;
   return (text, only) => {
-    if (!mask) {
-      const values: unknown[] = forms.flatMap(credentialsOf);
-      for (const form of hide.length > 0 ? forms : []) {
-        replaceHidden(hide, form, (value) => values.push(value));
-        const { data, received } = fieldsOf(form);
-        // `valuesOfLetter` adds the text of another program's letter.
-        for (const text of [data, fieldsOf(received).text])
-          if (typeof text === 'string') values.push(valuesOfText(text));
-      }
-      mask = maskOfValues(values);
-    }
+    mask ??= maskOfValues(findValues());
     const masked = mask(text, only);
     return only ? masked : maskSpans(masked, findNamedValues(hide, masked));
   };

@@ -1,18 +1,16 @@
 import type { Registry } from 'prom-client';
 import type { Pool } from '../../db/pool.ts';
 import type { AttemptRecord } from '../../messages/attempt-record.ts';
-import type { AnyKind, Kinds, Query } from '../../messages/message-kind.ts';
+import type { Kinds, Query } from '../../messages/message-kind.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import type { QueueNotice, QueueReport } from '../../rabbitmq/foreign/report.ts';
 import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
-import { rememberingAll } from '../../runtime/remembering.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import type { ApiDescription } from '../http/documentation.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import type { PageAdditions } from '../pages/markup.ts';
 import type { Accept } from './accept.ts';
 import type { SourceListing } from './balance/unaccounted.ts';
-import type { LetterEditor } from './desk/editor.ts';
 import type { Audience } from './feed/attempts.ts';
 import type { ListContent } from './feed/messages.ts';
 import type { SignUp } from './access/routes.ts';
@@ -53,32 +51,7 @@ export interface WebPart {
     kinds: Kinds,
     env: NodeJS.ProcessEnv,
   ): (deadLetterQueues: readonly string[], named: readonly string[]) => Promise<QueueFacts[]>;
-  /** Returns undefined unless the plugin sends the letters of this kind back to another program. */
-  foreignLetters?(kind: AnyKind, env: NodeJS.ProcessEnv, kinds: Kinds): ForeignLetters | undefined;
 }
-
-/** The asynchronous members reject with `Unavailable` if a server is down. */
-export interface ForeignLetters extends LetterEditor {
-  check: RedriveChecker;
-  /** Lists the queues that an operator can choose, as far as we can see them. */
-  targets(): Promise<string[]>;
-  /** Resolves with why an operator cannot choose this queue, and with the remedy. */
-  faultOfTarget(queue: string): Promise<string | undefined>;
-  /** Returns the body with which a letter goes to this queue in the redrive that begins `cycle`, or undefined if it cannot be sent. */
-  redirect(envelope: unknown, queue: string, cycle: number): Buffer | undefined;
-}
-
-/**
- * Takes a parsed body, and says where a redrive would send it, or why it would stay dead. A brief check skips the permissions, because
- * probing them leaves errors in the broker's log. `to` is the queue that an operator has chosen, and `candidates` are those that the
- * evidence leaves open. Rejects if a server is unavailable.
- */
-export type RedriveChecker = (
-  body: unknown,
-  options: { isCanary?: boolean; isBrief?: boolean; to?: string | undefined },
-) => Promise<
-  { refusal: string; candidates?: string[] } | { queue: string; consumers: number | null; hazards: Hazard[] }
->;
 
 /** Rejects if the broker is unavailable. */
 export type QueueInspector = (env: NodeJS.ProcessEnv, pool: Pool) => Promise<QueueReport[]>;
@@ -114,15 +87,6 @@ export interface RouteContext extends Pick<
 
 export const webPartsOf = (kinds: Kinds): Promise<WebPart[]> =>
   Promise.all(pluginsOf(kinds).flatMap(({ web }) => web?.() ?? []));
-
-/** Returns a function that finds a kind's `foreignLetters` by its name, and remembers them. */
-export const foreignLettersIn = (kinds: Kinds, env: NodeJS.ProcessEnv | undefined) =>
-  rememberingAll(async (name: string) => {
-    const kind = kinds.get(name);
-    return (
-      kind && env && (await webPartsOf(kinds)).map((part) => part.foreignLetters?.(kind, env, kinds)).find(Boolean)
-    );
-  });
 
 export const receivingSourcesOf = async (kinds: Kinds): Promise<ReceivingSource[]> =>
   (await webPartsOf(kinds)).flatMap((part) => part.sources?.(kinds) ?? []);

@@ -232,7 +232,7 @@ CREATE TABLE ingestion.letter_deaths (
 
 CREATE TABLE ingestion.letter_edits (
   message_id uuid NOT NULL, operation uuid NOT NULL, chosen_queue integer, properties bytea NOT NULL,
-  body bytea NOT NULL,
+  body bytea NOT NULL, edited_queue integer, edited_properties bytea NOT NULL, edited_body bytea NOT NULL,
   CONSTRAINT letter_edits_pkey PRIMARY KEY (message_id, operation)
 );
 

@@ -1,17 +1,17 @@
 // Offers the body of another program's letter as text, and turns an operator's correction into the bytes that its service expects.
 import { isDeepStrictEqual } from 'node:util';
-import type { LetterDraft } from '../../apis/web/desk/editor.ts';
 import { BodyError, fieldsOf, MAX_BODY_BYTES } from '../../messages/body.ts';
 import { decodeText, encodeLike, encodingNamed, encodingOf } from '../../messages/charsets.ts';
-import { hideCredentials, restoreCredentials } from '../../messages/credentials.ts';
-import { withBody, withDecodedBody } from '../../messages/fields/body.ts';
-import { charsetOfBytes } from '../fields/read-bytes.ts';
+import { jsonTextOf } from '../../messages/fields/view.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
-import { hideInBody, restoreHidden } from '../../messages/hide.ts';
+import { restoreHidden } from '../../messages/hide.ts';
 import { decodeJson } from '../../messages/incoming.ts';
-import { withSpellings, writeJson } from '../../messages/json.ts';
+import { inheritLongNumbers, withSpellings } from '../../messages/json.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
-import { receivedOf } from '../../messages/received.ts';
+import { bodyOf, metadataOfLetter } from '../fields/body.ts';
+import { maskOfCredentials, restoreCredentials, withoutHiddenFields } from '../fields/hide.ts';
+import { valuesOfLetter } from '../fields/mask.ts';
+import { charsetOfBytes } from '../fields/read-bytes.ts';
 import type { StoredLetter } from '../letter.ts';
 import { messageOfLetter } from '../frameworks/message.ts';
 
@@ -26,11 +26,20 @@ interface Editable {
   properties: QueueDelivery['properties'];
 }
 
+export interface BodyDraft {
+  /** Null if the body cannot be edited. `refusal` then says why. */
+  text: string | null;
+  refusal: string | null;
+  charset?: string;
+}
+
+const valuesOf = ({ sendsBack }: AnyKind, letter: StoredLetter) => valuesOfLetter(letter, bodyOf(letter, sendsBack?.decode));
+
+const textOfData = (holder: unknown): string => jsonTextOf(inheritLongNumbers({ data: fieldsOf(holder).data }, holder));
+
 /** Returns the reason if the body cannot be edited. */
-function editableOf(kind: AnyKind, letter: StoredLetter, envelope: unknown): Editable | string {
-  const { headers = {} } = letter;
-  const bytes = Buffer.from(letter.bytes, 'base64');
-  const declared: Editable['properties'] = letter.properties ?? {};
+function editableOf(kind: AnyKind, letter: StoredLetter): Editable | string {
+  const { headers, body: bytes, properties: declared } = letter;
   const { contentEncoding = '' } = declared;
   if (headers.compression !== undefined) return 'it is compressed';
   if (!/^(identity)?$/i.test(contentEncoding) && (contentEncoding.includes(':') || !encodingNamed(contentEncoding)))
@@ -46,29 +55,23 @@ function editableOf(kind: AnyKind, letter: StoredLetter, envelope: unknown): Edi
   const signature = Object.keys(headers).find((name) => SIGNATURE.test(name));
   if (signature !== undefined) return `its header ${signature} would no longer match`;
   if (SIGNED_TOKEN.test(text)) return 'it is signed';
-  const { data } = fieldsOf(withDecodedBody(kind, envelope));
+  const { data } = valuesOf(kind, letter);
   if (kind.hide && (typeof data !== 'object' || !isDeepStrictEqual(fieldsOf(decodeJson(text)).data, data)))
     return 'its kind hides fields, so only plain JSON can be edited';
   return { bytes, text, charset, properties };
 }
 
-export function draftOfBody(
-  kind: AnyKind,
-  letter: StoredLetter,
-  envelope: unknown,
-): Pick<LetterDraft, 'text' | 'charset' | 'refusal'> {
-  const body = editableOf(kind, letter, envelope);
+export function draftOfBody(kind: AnyKind, letter: StoredLetter): BodyDraft {
+  const body = editableOf(kind, letter);
   if (typeof body === 'string') return { text: null, refusal: body };
   const editable = { refusal: null, ...(body.charset !== undefined && { charset: body.charset }) };
-  if (kind.hide)
-    return { ...editable, text: writeJson(fieldsOf(hideInBody(kind.hide, withDecodedBody(kind, envelope))).data) };
-  const shown = hideCredentials(withBody(envelope, { format: 'text', text: body.text, bytes: body.bytes.length }));
-  return { ...editable, text: String(fieldsOf(receivedOf(shown)).text) };
+  if (kind.hide) return { ...editable, text: textOfData(withoutHiddenFields(kind.hide, valuesOf(kind, letter))) };
+  return { ...editable, text: maskOfCredentials(metadataOfLetter(letter))(body.text) };
 }
 
 /** Throws a `BodyError` if the edit is not allowed. */
-export function editedBytes(kind: AnyKind, letter: StoredLetter, envelope: unknown, given: string): Buffer {
-  const body = editableOf(kind, letter, envelope);
+export function editedBytes(kind: AnyKind, letter: StoredLetter, given: string): Buffer {
+  const body = editableOf(kind, letter);
   if (typeof body === 'string')
     throw new BodyError(`the body cannot be edited, because ${body}. Have it published again`);
   // An editor may add a byte order mark. The letter only gets one if it had one.
@@ -78,13 +81,14 @@ export function editedBytes(kind: AnyKind, letter: StoredLetter, envelope: unkno
   const decoded = decodeJson(text);
   if ('error' in decoded) {
     if ('data' in decodeJson(body.text)) throw new BodyError(`the body was JSON, but now ${decoded.error}`);
-  } else if (fieldsOf(decoded.data).message_id === fieldsOf(envelope).message_id) {
+  } else if (fieldsOf(decoded.data).message_id === letter.messageId) {
     throw new BodyError('the text is our envelope. Give only its field data, which the service should receive');
   } else if (kind.hide) {
     const edited = { data: withSpellings(decoded.data, text) };
-    return encode(body, writeJson(fieldsOf(restoreHidden(kind.hide, edited, withDecodedBody(kind, envelope))).data));
+    const values = valuesOf(kind, letter);
+    return encode(body, textOfData(restoreHidden(kind.hide, edited, values, withoutHiddenFields(kind.hide, values))));
   }
-  return encode(body, restoreCredentials(envelope, body.text, text));
+  return encode(body, restoreCredentials(metadataOfLetter(letter), body.text, text));
 }
 
 function encode({ bytes: original, properties }: Editable, text: string): Buffer {

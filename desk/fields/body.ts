@@ -39,20 +39,30 @@ export function metadataOfLetter(letter: StoredLetter): Decoded['metadata'] {
   return eventOf(letter)?.metadata ?? { type, queue, exchange, routingKey, headers, properties };
 }
 
-const jsonOfPayload = (payload: Exclude<Payload, { error: string }>, parse: typeof parseJson): Json =>
-  parse(`{"data":${'json' in payload ? payload.json : writeJson(payload.data)}}`) as Json;
+const textOfPayload = (payload: Exclude<Payload, { error: string }>): string =>
+  'json' in payload ? payload.json : writeJson(payload.data);
+
+/** A number only keeps its digits as the field of an object. */
+const jsonOfText = (text: string, parse: typeof parseJson): Json => parse(`{"data":${text}}`) as Json;
 
 /** This decoder strips a byte order mark. */
 const utf8 = new TextDecoder();
 
-/** Reads the body, or the data of a CloudEvent, as JSON in UTF-8, whatever the letter declares. Returns undefined if it is not that. */
-export function plainJsonOf(letter: StoredLetter, parse = parseAsWritten): Json | undefined {
+/** Returns the body, or the data of a CloudEvent, if that is JSON in UTF-8. It ignores what the letter declares. */
+export function plainJsonTextOf(letter: StoredLetter): string | undefined {
   const payload = eventOf(letter)?.payload;
-  if (payload) return 'error' in payload ? undefined : jsonOfPayload(payload, parse);
+  if (payload) return 'error' in payload ? undefined : textOfPayload(payload);
   const { data, body } = messageOfLetter(letter);
-  if (data === undefined) return undefined;
-  // A number only keeps its digits as the field of an object.
-  if (typeof data !== 'object' || data === null) return jsonOfPayload({ json: utf8.decode(body), data }, parse);
+  return data === undefined ? undefined : utf8.decode(body);
+}
+
+/** Parses the result of `plainJsonTextOf`, unless the letter's message has already done so. */
+export function plainJsonOf(letter: StoredLetter, parse = parseAsWritten): Json | undefined {
+  const { data, body } = messageOfLetter(letter);
+  if (typeof data !== 'object' || data === null || eventOf(letter)) {
+    const text = plainJsonTextOf(letter);
+    return text === undefined ? undefined : jsonOfText(text, parse);
+  }
   if (parse !== parseJson) withSpellings(data, utf8.decode(body));
   return inheritLongNumbers({ data }, data);
 }
@@ -77,7 +87,8 @@ export function bodyOf(letter: StoredLetter, decode: Decoding['decode'], parse =
   const { queue = message.queue, exchange = message.exchange, routingKey = message.routingKey } = letter.death;
   try {
     const delivery = { queue, exchange: originalExchangeOf(exchange), routingKey, headers, properties };
-    return { format: 'json', json: jsonOfPayload(decodeBody(body, delivery, decode), parse), bytes: body.length };
+    const json = jsonOfText(textOfPayload(decodeBody(body, delivery, decode)), parse);
+    return { format: 'json', json, bytes: body.length };
   } catch (error) {
     return { ...withoutDecode(), decodeError: textOf(error).replace(/^from\./, '') };
   }

@@ -1,12 +1,13 @@
 // Finds the values of a letter that nobody may see: the fields in its kind's `hide`, and the credentials in its headers.
 import { hasCredentials } from '../../messages/credentials.ts';
 import type { LetterBody } from '../../messages/fields/body.ts';
-import { type Mask, maskOf, maskOfBody } from '../../messages/hide.ts';
+import type { Mask } from '../../messages/hide.ts';
 import { inheritLongNumbers, parseJson } from '../../messages/json.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { hideOf } from '../../messages/table-patterns.ts';
 import type { StoredLetter } from '../letter.ts';
 import { bodyOf, metadataOfLetter, plainJsonOf } from './body.ts';
+import { type LetterValues, maskOfAll, maskOfFound } from './hide.ts';
 
 /** The parts of a kind that decide how its letters are shown. */
 export interface Showing {
@@ -17,19 +18,22 @@ export interface Showing {
 /** Also works for a kind that this config lacks. Its letters then hide what the other configs hide. */
 export const showingOf = (kinds: Kinds, name: string): Showing => kinds.get(name) ?? { hide: hideOf(kinds, name) };
 
-/** Puts all values of a letter into one object, in the shape of a received job, so that `hide` finds them by their paths. */
-export function valuesOfLetter(letter: StoredLetter, body: LetterBody) {
+export const receivedOfLetter = (letter: StoredLetter): LetterValues['received'] => ({
+  ...metadataOfLetter(letter),
+  death: letter.death,
+  sendTo: letter.sendTo,
+});
+
+export function valuesOfLetter(letter: StoredLetter, body: LetterBody): LetterValues {
   const plain = plainJsonOf(letter, parseJson);
   const json = body.format === 'json' ? body.json : plain;
-  const received = {
-    ...metadataOfLetter(letter),
-    death: letter.death,
-    sendTo: letter.sendTo,
+  const values = {
+    data: json?.data,
+    received: receivedOfLetter(letter),
     text: 'text' in body ? body.text : undefined,
-    // A service may have ignored the declared character set, so its errors can quote the values as UTF-8 gives them.
-    storedData: plain?.data === json?.data ? undefined : plain?.data,
+    dataAsUtf8: plain?.data === json?.data ? undefined : plain?.data,
   };
-  return inheritLongNumbers({ data: json?.data, received }, json);
+  return inheritLongNumbers(values, json);
 }
 
 export const hasLetterCredentials = (letter: StoredLetter): boolean =>
@@ -37,6 +41,12 @@ export const hasLetterCredentials = (letter: StoredLetter): boolean =>
 
 /** Returns the mask for texts that may quote a letter, such as its errors, or undefined if it has nothing to hide. */
 export function maskOfLetter({ hide, sendsBack }: Showing, letter: StoredLetter): Mask | undefined {
-  if (hide) return maskOfBody(hide, valuesOfLetter(letter, bodyOf(letter, sendsBack?.decode)));
-  return hasLetterCredentials(letter) ? maskOf([], { received: metadataOfLetter(letter) }) : undefined;
+  if (hide) return maskOfAll(hide, valuesOfLetter(letter, bodyOf(letter, sendsBack?.decode)));
+  return hasLetterCredentials(letter) ? maskOfFound([], { data: undefined, received: metadataOfLetter(letter) }) : undefined;
+}
+
+/** Like `maskOfLetter`, but also takes a letter whose content is gone. We then no longer know its hidden values. */
+export function maskOrOutline(kind: Showing, letter: StoredLetter | undefined): Mask {
+  if (letter) return maskOfLetter(kind, letter) ?? String;
+  return kind.hide ? maskOfAll(kind.hide, { data: undefined, received: {} }) : String;
 }

@@ -1,13 +1,14 @@
 // The title of a letter has its queue, its task or type, and its ID.
 import { LONGEST_TITLE } from '../../messages/content.ts';
 import { storableText } from '../../messages/failure.ts';
-import { type Mask, maskOf } from '../../messages/hide.ts';
+import type { Mask } from '../../messages/hide.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import { shownName } from '../../messages/virtual-hosts.ts';
 import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
 import { messageOfLetter } from '../frameworks/message.ts';
 import type { StoredLetter } from '../letter.ts';
 import { bodyOf, metadataOfLetter } from './body.ts';
+import { maskOfFound } from './hide.ts';
 import { maskOfLetter, valuesOfLetter } from './mask.ts';
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
@@ -24,7 +25,7 @@ function typeOf(letter: StoredLetter): string | undefined {
 /** The mask of a body that we cannot read removes everything that looks like a value, and would leave no ID in the title. */
 function maskOfTitle({ hide, sendsBack }: AnyKind, letter: StoredLetter, mask: Mask | undefined): Mask | undefined {
   if (!hide || messageOfLetter(letter).data !== undefined) return mask;
-  return maskOf(hide, valuesOfLetter(letter, bodyOf(letter, sendsBack?.decode)));
+  return maskOfFound(hide, valuesOfLetter(letter, bodyOf(letter, sendsBack?.decode)));
 }
 
 /** Returns a title that is ready to be stored. Pass the result of `maskOfLetter` if you already have it. */

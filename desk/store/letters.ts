@@ -48,15 +48,15 @@ const NEXT_BATCH = `
   select ${LETTER_COLUMNS}, sized.place::int, sized.total::int
     from (select i.*, count(*) over () as total, sum(size) over (order by place) as bytes, row_number() over (order by place) as nth
             from unnest($1::uuid[]) with ordinality as i (message_id, place)
-           cross join lateral (select ${LETTER_BYTES} as size from ingestion.letters l where message_id = i.message_id and body is not null limit 1) s) sized
+           cross join lateral (select ${LETTER_BYTES} as size from ingestion.letters l where message_id = i.message_id and ${LETTER_BYTES} <= $2::float8 limit 1) s) sized
     join ingestion.letters l using (message_id)
    where (bytes <= ${BATCH.bytes} or nth = 1) and l.body is not null order by place`;
 
-/** Yields the letters in the order of their IDs, one bounded batch at a time. It leaves out those whose content is gone. */
-export async function* readLetters(database: Database, messageIds: readonly string[]): AsyncGenerator<StoredLetter[]> {
+/** Yields the letters in the order of their IDs, one bounded batch at a time. It leaves out those whose content is gone, or is larger than `maxBytes`. */
+export async function* readLetters(database: Database, messageIds: readonly string[], maxBytes = Infinity): AsyncGenerator<StoredLetter[]> {
   for (let start = 0; start < messageIds.length;) {
     const ids = messageIds.slice(start, start + BATCH.letters);
-    const rows = await rowsOf<LetterRow & Record<'place' | 'total', number>>(database, NEXT_BATCH, [ids]);
+    const rows = await rowsOf<LetterRow & Record<'place' | 'total', number>>(database, NEXT_BATCH, [ids, maxBytes]);
     const last = rows.at(-1);
     start += last && rows.length < last.total ? last.place : ids.length;
     if (last) yield rows.map(letterOfRow);

@@ -194,18 +194,10 @@ export function registerCommands(
       if (takesChanges && body)
         throw new ApiError(409, 'LETTER_SENT_BACK', 'This message belongs to another program. Send changes instead.');
       if (!takesChanges && changes) throw invalidRequest('Only the letters of other programs take changes. Send body.');
-      const whole = await withLargeBody(pool, letter);
-      const edit = changes
-        ? { body: await editForeign(whole, changes), row: { table: '', identity: {} }, otherId: undefined }
-        : editOf(whole, { ...body }, kinds);
-      return startEdit(pool, {
-        messageId,
-        cycle,
-        ...edit,
-        group: placementOfLetter(letter, edit.body, kinds).group,
-        actor: guard.actorOf(request).name,
-        comment: plainText('comment', comment),
-      });
+      const asked = { messageId, cycle, actor: guard.actorOf(request).name, comment: plainText('comment', comment) };
+      if (changes) return editForeign(letter.kind, changes, asked);
+      const edit = editOf(await withLargeBody(pool, letter), { ...body }, kinds);
+      return startEdit(pool, { ...asked, ...edit, group: placementOfLetter(letter, edit.body, kinds).group });
     });
     if ('refused' in operation) throw refusalOf(messageId, cycle, operation);
     return reply.code(202).send(shownOperation(operation, kinds));
@@ -231,6 +223,11 @@ function refusalOf(messageId: string, cycle: number, refusal: EditRefusal): ApiE
       return refuse(
         'LETTER_BLOCKS_GROUP',
         'This letter blocks its group, and the edit would move it to another one. Discard it to release the group, then restore and edit it.',
+      );
+    case 'changed':
+      return refuse(
+        'LETTER_CHANGED',
+        'The letter has just died again, or another edit of it waits to be sent. Reload it, and resume or cancel that edit.',
       );
     case 'cycle': {
       const now = `The letter is now at cycle ${refusal.cycle}, but your edit is based on cycle ${cycle}`;

@@ -3,20 +3,19 @@ import Type, { type Static } from 'typebox';
 import type { Command } from '../../../db/destination/dead-letters/commands.ts';
 import { countUnknownAmong, hasIdAmong } from '../../../db/destination/dead-letters/fates.ts';
 import { type Preview, previewCommand, readSelected } from '../../../db/destination/dead-letters/previews.ts';
-import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { readLosses } from '../../../db/destination/recovery/losses.ts';
 import type { Pool } from '../../../db/pool.ts';
+import type { StoredLetter } from '../../../desk/letter.ts';
+import { readLetters } from '../../../desk/store/letters.ts';
 import { causeOf } from '../../../messages/cause.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
-import type { KeptMessage } from '../../../messages/message.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { inParts } from '../../../runtime/parts.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { byKind, sumOf } from '../by-kind.ts';
-import { foreignLettersIn } from '../plugin.ts';
 import { named, shown } from '../schemas.ts';
 import { Unread } from './filter.ts';
-import { Candidates, Caveat, createForecaster, type Forecast, Target } from '../desk/forecast.ts';
+import { checkersIn } from '../desk/checkers.ts';
+import { Candidates, Caveat, type Forecast, forecastOf, Target } from '../desk/forecast.ts';
 import { requireTarget } from '../desk/redirect.ts';
 import { UnknownFates } from './selection.ts';
 
@@ -82,7 +81,6 @@ interface Context {
 /** A dry run checks at most `MAX_CHECKED` dead letters per kind, and stops checking after `CHECK_TIMEOUT` milliseconds, not counting the first letter. */
 const MAX_CHECKED = 50_000;
 const CHECK_TIMEOUT = 5_000;
-const PAGE_SIZE = 100;
 
 const MAY_BE_PROCESSED = {
   verdict: 'go on',
@@ -118,11 +116,9 @@ async function checkLetters(
   { kinds, pool, env, logger }: Context,
   givenUp: AbortSignal,
 ): Promise<Pick<Answer, 'targets' | 'hazards' | 'refusals' | 'queues' | 'unchecked'>> {
-  const lettersOf = foreignLettersIn(kinds, env);
-  const checkers = await Promise.all(selected.map(({ kind }) => lettersOf(kind)));
-  const own = selected.filter((_, index) => checkers[index]);
+  const checkerOf = checkersIn(kinds, env);
+  const own = selected.filter(({ kind }) => env && isForeign(kinds, kind));
   if (own.length === 0) return {};
-  const forecastOf = createForecaster(kinds, env);
   const options = { isCanary: command.maxDeadShare !== null, to: command.to ?? undefined };
   const targets = createTally<{ queue: string; consumers: number | null }>(({ queue }) => queue);
   const hazards = createTally<NonNullable<Forecast['hazards']>[number]>(({ text }) => text);
@@ -133,13 +129,16 @@ async function checkLetters(
   if ((await readLosses(pool)).some(({ server }) => server === 'destination')) hazards.add(MAY_BE_SENT, unchecked);
   for (const { kind: name } of own) {
     try {
-      choices.push((await (await lettersOf(name))?.targets()) ?? []);
+      const [kind, checker] = [kinds.get(name), await checkerOf(name)];
+      if (!kind || !checker) continue;
+      choices.push(await checker.targets());
       const ids = await readSelected(pool, command, name, MAX_CHECKED);
       const unknown = await countUnknownAmong(pool, hasIdAmong(ids));
       if (unknown > 0) hazards.add(MAY_BE_PROCESSED, unknown);
-      for await (const letter of withBodies(pool, ids)) {
+      for await (const letter of eachLetter(pool, ids)) {
         if (givenUp.aborted || performance.now() > (deadline ?? Infinity)) break;
-        const { queue, consumers = null, refusal, candidates, ...found } = (await forecastOf(letter, options)) ?? {};
+        const outlook = await checker.check(letter, options);
+        const { queue, consumers = null, refusal, candidates, ...found } = forecastOf(kind, letter, outlook);
         deadline ??= performance.now() + responseTimeout(CHECK_TIMEOUT);
         if (queue !== undefined) targets.add({ queue, consumers });
         if (refusal !== undefined) refusals.add({ reason: refusal, ...(candidates && { candidates }) });
@@ -170,7 +169,6 @@ function createTally<T>(keyOf: (item: T) => string) {
   };
 }
 
-async function* withBodies(pool: Pool, messageIds: readonly string[]): AsyncGenerator<KeptMessage> {
-  for (const page of inParts(messageIds, PAGE_SIZE))
-    for (const letter of (await readMessages(pool, page)).values()) yield await withLargeBody(pool, letter);
+async function* eachLetter(pool: Pool, messageIds: readonly string[]): AsyncGenerator<StoredLetter> {
+  for await (const batch of readLetters(pool, messageIds)) yield* batch;
 }

@@ -7,6 +7,7 @@ import { withoutHidden } from '../messages/content.ts';
 import { abortedOnClose, onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
 import { filterFields, resolveLetterFilter, Unread } from './filter.ts';
+import { readSmallDocuments } from '../desk/letter-document.ts';
 import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices } from './letter.ts';
 
@@ -52,10 +53,13 @@ export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterSe
     );
     const ids = found.map(({ messageId }) => messageId);
     const bodies = await onDestination(() => readLetterBodies(pool, ids, { each: MAX_SHOWN_BYTES, all: PAGE.bytes }));
+    const foreign = found.slice(0, bodies.length).filter(({ queue }) => queue !== undefined);
+    const documents = await onDestination(() => readSmallDocuments(pool, kinds, foreign));
     const letters = bodies.flatMap(({ body, ...stored }, index): ExportedLetter[] => {
       const letter = found[index];
       if (!letter) return [];
-      const content = body && encoded(withoutHidden(kinds, letter, body));
+      const bytes = body ? withoutHidden(kinds, letter, body) : documents.get(letter.messageId);
+      const content = bytes ? encoded(bytes) : null;
       return [{ ...shown({ ...letter, ...stored }), ...shownFacts(letter.facts), body: content }];
     });
     // Concurrent redrives can shorten a page, so only an empty page marks the end.

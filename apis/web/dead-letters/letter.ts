@@ -5,13 +5,9 @@ import {
   readLetterDetails,
 } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { readTrail } from '../../../db/destination/messages/failures.ts';
-import { withLargeBody } from '../../../db/destination/messages/messages.ts';
-import { fieldsOf, MAX_BODY_BYTES } from '../../../messages/body.ts';
-import { maskOfMessage } from '../../../messages/content.ts';
+import { writeDocument } from '../../../desk/fields/document.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
-import { inTime } from '../../../runtime/abort.ts';
-import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { HTTP_SOURCE, SCHEDULE_SOURCE, FOLLOW_UP_SOURCE } from '../../../messages/outgoing.ts';
@@ -23,14 +19,12 @@ import {
   readWholeBody,
   ReceivedField,
   ShownBody,
-  shownBytes,
   splitBody,
   withoutHidden,
 } from '../messages/content.ts';
 import { messageDetails, readHistory } from '../messages/details.ts';
 import { TimelineAttempt } from '../messages/timeline.ts';
 import { readRelatives, Relatives } from '../messages/relatives.ts';
-import { foreignLettersIn } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -39,13 +33,13 @@ import { DeathOrSend } from '../desk/deaths-and-sends.ts';
 import { readLetterHistory } from '../desk/history.ts';
 import { Sends } from '../desk/sends.ts';
 import { ForeignFields, LetterState } from './filter.ts';
-import { createForecaster, Forecast } from '../desk/forecast.ts';
-import { ContentFields, shownContent } from '../desk/letter-content.ts';
+import { Forecast } from '../desk/forecast.ts';
+import { ContentFields } from '../desk/letter-content.ts';
+import { createLetterReader } from '../desk/letter-details.ts';
+import { readDocument } from '../desk/letter-document.ts';
 import { FactFields, shownFacts } from '../desk/letter-facts.ts';
 
 const tags = ['desk'];
-/** A letter is shown without its target if its broker takes longer than this many milliseconds. */
-const FORECAST_TIMEOUT = 2_000;
 
 export const Death = {
   cycle: Type.Integer(),
@@ -153,6 +147,8 @@ const DOWNLOADS = {
   ),
 };
 
+type Downloads = Record<keyof typeof DOWNLOADS, () => Buffer | undefined>;
+
 export type LetterServices = Pick<
   Services,
   'kinds' | 'lanes' | 'pool' | 'guard' | 'attemptLog' | 'attemptLogTtl' | 'maxAttempts' | 'logger' | 'env'
@@ -176,27 +172,12 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
     // The data of a schedule comes from the config, which is not public either.
     const bodies = [letter.body(), ...letter.events.map(({ bodyBefore }) => bodyBefore)];
     if (
+      letter.foreign ||
       [HTTP_SOURCE, FOLLOW_UP_SOURCE, SCHEDULE_SOURCE].includes(letter.source) ||
       bodies.some((body) => body && isReceived(messageId, body))
     )
       await guard.requireRole('viewer').call(app, request, reply);
     return letter;
-  }
-
-  const lettersOf = foreignLettersIn(kinds, services.env);
-  const forecastOf = createForecaster(kinds, services.env);
-  async function readForecast(letter: KnownDetails): Promise<{ redrive?: Forecast }> {
-    if (letter.state !== 'dead' || !(await lettersOf(letter.kind))) return {};
-    const reading = withLargeBody(pool, letter).then((whole) => forecastOf(whole, { isBrief: true }));
-    const redrive = await inTime(reading, responseTimeout(FORECAST_TIMEOUT)).catch(() => undefined);
-    return redrive ? { redrive } : {};
-  }
-
-  async function readForeignContent(letter: KnownDetails, diedAt: string | null) {
-    const stored =
-      isForeign(kinds, letter.kind) && (await readWholeBody(pool, { message: letter, size: letter.bodyBytes }));
-    const death = { queue: letter.foreign?.queue, at: diedAt === null ? letter.firstSeenAt : new Date(diedAt) };
-    return stored ? shownContent(kinds, letter, stored, death) : {};
   }
 
   async function readAttempts(message: KnownDetails) {
@@ -215,6 +196,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
   }
 
   const readContent = createContentReader(pool, kinds);
+  const readForeign = createLetterReader(services);
   app.get('/v0/dead-letters/:message_id', { onRequest, schema: detailsSchema }, async (request, reply) => {
     const letter = await readLetter(request, reply);
     const summary = shownDetails(letter, kinds);
@@ -222,21 +204,33 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
       ...summary,
       ...(await readAttempts(letter)),
       ...(letter.reason === 'canceled' && { error_stack: null }),
-      ...(await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
-      ...(await onDestination(() => readForeignContent(letter, summary.died_at))),
+      ...(letter.foreign
+        ? await onDestination(() => readForeign(letter, summary))
+        : await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
       ...(await readShownQueuePosition(letter, request, services)),
       sends_back: isForeign(kinds, letter.kind),
-      ...(await readForecast(letter)),
       ...(await onDestination(() => readRelatives(pool, letter))),
     };
   });
+
+  /** Resolves with undefined if the body is gone. Each function returns one of `DOWNLOADS`. */
+  async function readDownloads(letter: KnownDetails): Promise<Downloads | undefined> {
+    if (letter.foreign) {
+      const document = await readDocument(pool, kinds, letter);
+      return document && { body: () => writeDocument(document), original: () => document.original };
+    }
+    const stored = await readWholeBody(pool, { message: letter, size: letter.bodyBytes });
+    if (!stored) return undefined;
+    const body = () => withoutHidden(kinds, letter, stored);
+    return { body, original: () => originalOf(splitBody(letter.messageId, body()).received) };
+  }
 
   for (const [part, schema] of Object.entries(DOWNLOADS))
     app.get(`/v0/dead-letters/:message_id/${part}`, { onRequest, schema }, async (request, reply) => {
       const letter = await readLetter(request, reply);
       const { messageId, bodyBytes: size } = letter;
-      const body = await onDestination(() => readWholeBody(pool, { message: letter, size }));
-      if (!body)
+      const downloads = await onDestination(() => readDownloads(letter));
+      if (!downloads)
         throw new ApiError(
           404,
           'BODY_NOT_KEPT',
@@ -250,8 +244,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
           'BODY_HIDDEN',
           'Its kind hides fields, which the original would show. Download the body instead, as show --body does.',
         );
-      const shownBody = withoutHidden(kinds, letter, body);
-      const bytes = part === 'body' ? shownBody : originalOf(splitBody(messageId, shownBody).received);
+      const bytes = part === 'body' ? downloads.body() : downloads.original();
       if (!bytes) {
         const why =
           'An original is only kept if it could not be decoded, or may have to be sent back. Download the body instead.';
@@ -278,18 +271,7 @@ function shownDetails(
   const isDead = state === 'dead' || state === 'discarded';
   const diedAt = isDead ? settledAt : events.at(-1)?.diedAt;
   // The before and after bodies are returned as strings, with invalid UTF-8 replaced.
-  function textOf(body: Buffer | null): string | null {
-    if (!body) return null;
-    const { rest, received } = splitBody(messageId, withoutHidden(kinds, letter, body));
-    if (!received || !kinds.get(letter.kind)?.forwardsBytes) return rest.toString();
-    // An edit of another program's letter changes what we keep beside its data.
-    const { sendTo: queue, headers } = fieldsOf(received);
-    const original = originalOf(received);
-    const text = original && shownBytes(original, MAX_BODY_BYTES).text;
-    return text === undefined
-      ? `${JSON.stringify({ queue, headers }).slice(0, -1)},"message":${rest.toString()}}`
-      : `${JSON.stringify({ queue, headers }, null, 2)}\n\n${text}`;
-  }
+  const textOf = (body: Buffer | null) => body && splitBody(messageId, withoutHidden(kinds, letter, body)).rest.toString();
   return {
     ...shown({ ...letter, reason: letter.reason ?? null, body: null, content: undefined, events: [] }),
     ...letter.foreign,
@@ -301,9 +283,8 @@ function shownDetails(
     type: letter.kind,
     headers: traceparent === undefined ? {} : { traceparent },
     template: kinds.get(letter.kind)?.template?.(letter.messageId, letter.source) ?? null,
-    history: events.map(({ bodyBefore, bodyAfter, to, ...event }) => ({
+    history: events.map(({ bodyBefore, bodyAfter, to: _, ...event }) => ({
       ...shown(event),
-      ...(to !== null && { to: (maskOfMessage(letter, kinds) ?? String)(to) }),
       action: ACTIONS[event.act],
       before: shown(event),
       body_before: textOf(bodyBefore),

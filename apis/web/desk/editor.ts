@@ -1,4 +1,4 @@
-// Describes an operator's changes to another program's dead letter. A plugin applies them.
+// Describes an operator's changes to another program's dead letter.
 import Type, { type Static } from 'typebox';
 import { MAX_BODY_BYTES } from '../../../messages/body.ts';
 import { named, nullable } from '../schemas.ts';
@@ -27,10 +27,3 @@ export const LetterDraft = named('LetterDraft', {
   queues: Type.Array(Type.String(), { description: 'Where it can be sent. Empty without the management API.' }),
 });
 export type LetterDraft = Static<typeof LetterDraft>;
-
-/** Takes the parsed body of a letter. Rejects with a `BodyError` if it refuses, and with `Unavailable` if a server is down. */
-export interface LetterEditor {
-  draft(envelope: unknown): Promise<LetterDraft>;
-  /** Resolves with the new body. */
-  apply(message: { messageId: string; source: string }, envelope: unknown, changes: LetterChanges): Promise<Buffer>;
-}

@@ -1,11 +1,11 @@
-// Asks the plugins what a redrive would do with the dead letters of other programs.
+// Says what a redrive would do with the dead letters of other programs.
 import Type, { type Static } from 'typebox';
-import { parsedOfKept } from '../../../messages/body.ts';
-import { maskOfMessage } from '../../../messages/content.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
-import type { KeptMessage } from '../../../messages/message.ts';
+import type { Outlook } from '../../../desk/edit/checker.ts';
+import { maskOrOutline } from '../../../desk/fields/mask.ts';
+import type { StoredLetter } from '../../../desk/letter.ts';
+import type { AnyKind } from '../../../messages/message-kind.ts';
+import { shownName } from '../../../messages/virtual-hosts.ts';
 import { describeHazard } from '../../../rabbitmq/hazards/hazard.ts';
-import { foreignLettersIn, type RedriveChecker } from '../plugin.ts';
 import { nullable } from '../schemas.ts';
 
 export const Target = {
@@ -32,24 +32,17 @@ export const Forecast = Type.Partial(
 );
 export type Forecast = Static<typeof Forecast>;
 
-/** The function that this returns resolves with undefined for the kinds of this program. It rejects if a broker is unavailable. */
-export function createForecaster(kinds: Kinds, env: NodeJS.ProcessEnv | undefined) {
-  const lettersOf = foreignLettersIn(kinds, env);
-  return async (letter: KeptMessage, options: Parameters<RedriveChecker>[1]): Promise<Forecast | undefined> => {
-    const letters = await lettersOf(letter.kind);
-    const body = letters && letter.body();
-    const found = await letters?.check(body && parsedOfKept(letter.messageId, body), options);
-    if (!found) return undefined;
-    const mask = maskOfMessage(letter, kinds) ?? String;
-    if ('refusal' in found) {
-      // A name with a hidden value must not be shown, and would be useless with a mask.
-      const candidates = found.candidates?.filter((queue) => mask(queue) === queue) ?? [];
-      return { refusal: mask(found.refusal), ...(candidates.length > 0 && { candidates }) };
-    }
-    const hazards = found.hazards.map((one) => ({
-      verdict: one.verdict === 'wait' ? one.verdict : ('go on' as const),
-      text: mask(describeHazard(one)),
-    }));
-    return { ...found, queue: mask(found.queue), hazards };
-  };
+/** Turns the result of a check into what an operator may see. */
+export function forecastOf(kind: AnyKind, letter: StoredLetter, outlook: Outlook): Forecast {
+  const mask = maskOrOutline(kind, letter);
+  if ('refusal' in outlook) {
+    // A name with a hidden value must not be shown, and would be useless with a mask.
+    const candidates = outlook.candidates?.filter((queue) => mask(queue) === queue) ?? [];
+    return { refusal: mask(outlook.refusal), ...(candidates.length > 0 && { candidates }) };
+  }
+  const hazards = outlook.hazards.map((one) => ({
+    verdict: one.verdict === 'wait' ? one.verdict : ('go on' as const),
+    text: mask(describeHazard(one)),
+  }));
+  return { ...outlook, queue: mask(shownName(outlook.queue, kind)), hazards };
 }

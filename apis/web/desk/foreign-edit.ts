@@ -1,16 +1,19 @@
 // Lets an operator correct another program's dead letter, or send it to another queue.
-import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
-import { isBodyError, parsedOfKept } from '../../../messages/body.ts';
-import { maskOfMessage } from '../../../messages/content.ts';
+import type { EditRequest } from '../../../db/destination/dead-letters/commands.ts';
+import { readMessages } from '../../../db/destination/messages/messages.ts';
+import { draftOf } from '../../../desk/edit/edit.ts';
+import { startLetterEdit } from '../../../desk/edit/start.ts';
+import { maskOrOutline } from '../../../desk/fields/mask.ts';
+import { readLetter } from '../../../desk/store/letters.ts';
+import { isBodyError } from '../../../messages/body.ts';
 import { Unavailable } from '../../../messages/failure.ts';
-import type { KeptMessage } from '../../../messages/message.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { foreignLettersIn } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
 import { MessageParams } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { type LetterChanges, LetterDraft, type LetterEditor } from './editor.ts';
+import { checkersIn } from './checkers.ts';
+import { type LetterChanges, LetterDraft } from './editor.ts';
 
 const schema = {
   tags: ['desk'],
@@ -19,36 +22,37 @@ const schema = {
   response: { 200: LetterDraft, ...errorAnswers({ 404: 'There is no such letter of another program.' }) },
 };
 
-/** Registers `GET /v0/dead-letters/{message_id}/draft`. Returns a function that builds an edited letter's body, or rejects with an `ApiError`. */
+/** Registers `GET /v0/dead-letters/{message_id}/draft`. Returns a function that starts an edit, or rejects with an `ApiError`. */
 export function registerForeignEdit(
   app: HttpServer,
   { kinds, deskPool: pool, guard, env }: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env'>,
 ) {
-  const editorOf = foreignLettersIn(kinds, env);
+  const checkerOf = checkersIn(kinds, env);
 
-  async function withEditor<T>(
-    letter: KeptMessage | undefined,
-    use: (editor: LetterEditor, envelope: unknown) => Promise<T>,
-  ): Promise<T> {
-    const [body, editor] = [letter?.body(), letter && (await editorOf(letter.kind))];
-    if (!letter || !body || !editor)
+  async function open(messageId: string, kindName = '') {
+    const [kind, checker, letter] = [kinds.get(kindName), await checkerOf(kindName), await readLetter(pool, messageId)];
+    if (!kind || !checker || !letter)
       throw new ApiError(404, 'LETTER_UNKNOWN', 'There is no such letter of another program. Check the ID.');
-    return use(editor, parsedOfKept(letter.messageId, body)).catch((error: unknown) => {
+    const refuse = (error: unknown): never => {
       if (error instanceof Unavailable)
         throw new ApiError(503, 'BROKER_UNAVAILABLE', "The letter's broker is unavailable. Try again later.");
       if (!isBodyError(error)) throw error;
-      throw invalidRequest(`The edit is refused: ${(maskOfMessage(letter, kinds) ?? String)(error.message)}.`);
-    });
+      throw invalidRequest(`The edit is refused: ${maskOrOutline(kind, letter)(error.message)}.`);
+    }
+    return { kind, checker, letter, refuse };
   }
 
   app.get('/v0/dead-letters/:message_id/draft', { onRequest: guard.requireRole('operator'), schema }, (request) =>
     onDestination(async () => {
       const messageId = request.params.message_id.toLowerCase();
-      const letter = (await readMessages(pool, [messageId])).get(messageId);
-      return withEditor(letter && (await withLargeBody(pool, letter)), (editor, envelope) => editor.draft(envelope));
+      const message = (await readMessages(pool, [messageId])).get(messageId);
+      const { kind, checker, letter, refuse } = await open(messageId, message?.kind);
+      return { ...draftOf(kind, letter), queues: await checker.targetsOf(letter).catch(refuse) };
     }),
   );
 
-  return (letter: KeptMessage, changes: LetterChanges): Promise<Buffer> =>
-    withEditor(letter, (editor, envelope) => editor.apply(letter, envelope, changes));
+  return async (kindName: string, changes: LetterChanges, { messageId, ...request }: EditRequest) => {
+    const { kind, checker, letter, refuse } = await open(messageId, kindName);
+    return startLetterEdit(pool, kind, await checker.edit(letter, changes).catch(refuse), request);
+  };
 }

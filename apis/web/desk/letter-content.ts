@@ -1,13 +1,16 @@
 // Shows the message inside another program's letter: its body and its links, and a short form for lists.
 import Type, { type Static } from 'typebox';
-import { readLetterBodies } from '../../../db/destination/dead-letters/bodies.ts';
 import { type DeadLetterRow, MAX_SHOWN_BYTES } from '../../../db/destination/dead-letters/dead-letters.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { type LetterBody, MAX_UNPACKED_BYTES } from '../../../messages/fields/body.ts';
 import { hasTooManyValues, MAX_VALUES } from '../../../messages/fields/fields.ts';
 import { linksOf } from '../../../desk/fields/links.ts';
-import { jsonTextOf, type Named, type View, viewOf } from '../../../messages/fields/view.ts';
-import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
+import { type Showing, showingOf } from '../../../desk/fields/mask.ts';
+import { viewOfLetter } from '../../../desk/fields/view.ts';
+import type { StoredLetter } from '../../../desk/letter.ts';
+import { readLetters } from '../../../desk/store/letters.ts';
+import { jsonTextOf, type View } from '../../../messages/fields/view.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { createPacer } from '../../../runtime/pacer.ts';
 import { shownBytes } from '../messages/content.ts';
 import { named, nullable } from '../schemas.ts';
@@ -54,14 +57,11 @@ const stringIn = ({ properties }: View, name: string) =>
   typeof properties[name] === 'string' && properties[name] !== '' ? properties[name] : null;
 
 export function shownContent(
-  kinds: Kinds,
-  letter: Named,
-  stored: Buffer,
-  death: Parameters<typeof linksOf>[2],
+  kind: Showing,
+  letter: StoredLetter,
+  death: Parameters<typeof linksOf>[3],
 ): Static<typeof ContentFields> {
-  const kind = kinds.get(letter.kind);
-  if (!kind?.sendsBack) return {};
-  const view = viewOf(kinds, letter, stored);
+  const view = viewOfLetter(kind, letter);
   const { body } = view;
   const whole = textIn(body);
   const { text = null, cut = false } = whole === undefined ? {} : shownBytes(Buffer.from(whole), MAX_SHOWN_BYTES);
@@ -73,7 +73,7 @@ export function shownContent(
       ...(body.format === 'json' && hasTooManyValues(body.json.data) && { too_many_values: true }),
       ...(body.decodeError !== undefined && { decode_error: body.decodeError }),
     },
-    links: linksOf(kind.sendsBack.links, view, death),
+    links: linksOf(kind.sendsBack?.links ?? {}, letter, view, death),
   };
 }
 
@@ -98,24 +98,26 @@ export async function readPreviews(
   kinds: Kinds,
   rows: readonly DeadLetterRow[],
 ): Promise<Map<string, Preview>> {
-  const letters = rows.filter(({ kind }) => isForeign(kinds, kind));
-  const ids = letters.map(({ messageId }) => messageId);
+  const kindsById = new Map(rows.flatMap(({ messageId, kind, queue }) => (queue ? [[messageId, kind]] : [])));
   const previews = new Map<string, Preview>();
   const pace = createPacer();
-  for (const [n, { body }] of (ids.length > 0 ? await readLetterBodies(pool, ids, PREVIEWED) : []).entries()) {
-    const letter = letters[n];
-    if (!letter || !body) continue;
-    await pace();
-    const view = viewOf(kinds, letter, body);
-    const start = textIn(view.body)
-      ?.slice(0, 10 * BODY_START)
-      .trim()
-      .replace(/\s+/g, ' ');
-    previews.set(letter.messageId, {
-      key: stringIn(view, 'key'),
-      format: view.body.format,
-      body: start?.slice(0, BODY_START).toWellFormed() ?? null,
-    });
+  let bytes = 0;
+  for await (const batch of readLetters(pool, [...kindsById.keys()], PREVIEWED.each)) {
+    for (const letter of batch) {
+      await pace();
+      const kind = showingOf(kinds, kindsById.get(letter.messageId) ?? '');
+      previews.set(letter.messageId, previewOf(viewOfLetter(kind, letter)));
+      bytes += letter.body.length;
+    }
+    if (bytes >= PREVIEWED.all) break;
   }
   return previews;
+}
+
+function previewOf(view: View): Preview {
+  const start = textIn(view.body)
+    ?.slice(0, 10 * BODY_START)
+    .trim()
+    .replace(/\s+/g, ' ');
+  return { key: stringIn(view, 'key'), format: view.body.format, body: start?.slice(0, BODY_START).toWellFormed() ?? null };
 }

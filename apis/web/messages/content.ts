@@ -11,7 +11,6 @@ import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { fullTypeOf, type Received, receivedOf } from '../../../messages/received.ts';
 import { hideOf, mayHide } from '../../../messages/table-patterns.ts';
-import { originalExchangeOf } from '../../../rabbitmq/redrive-exchange.ts';
 import { named, nullable } from '../schemas.ts';
 
 /** Original payloads are truncated to this size in responses. */
@@ -87,17 +86,9 @@ export const originalOf = ({ bytes }: Received = {}): Buffer | undefined =>
   typeof bytes === 'string' ? Buffer.from(bytes, 'base64') : undefined;
 
 /** Formats the sender metadata for the API. Any publisher can set this metadata, so we check the type of each field. */
-function shownReceived(received: Received): ReceivedDetails {
+export function shownReceived(received: Received, original = originalOf(received)): ReceivedDetails {
   const { exchange, routingKey, queue, headers, properties } = received;
-  const death = fieldsOf(fieldsOf(received).death);
-  const texts = Object.entries({
-    ...{ type: fullTypeOf(received), exchange, routing_key: routingKey, queue },
-    ...{
-      original_exchange: typeof death.exchange === 'string' && originalExchangeOf(death.exchange),
-      original_routing_key: death.routingKey,
-    },
-  });
-  const original = originalOf(received);
+  const texts = Object.entries({ type: fullTypeOf(received), exchange, routing_key: routingKey, queue });
   return {
     ...Object.fromEntries(texts.filter(([, value]) => typeof value === 'string')),
     headers: { ...fieldsOf(headers) },
@@ -106,7 +97,7 @@ function shownReceived(received: Received): ReceivedDetails {
   };
 }
 
-interface ShownContent {
+export interface ShownContent {
   /** Excludes the `received` field. */
   body: ShownBody | null;
   received: ReceivedDetails | null;

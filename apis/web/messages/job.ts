@@ -5,7 +5,7 @@ import type { Found } from '../../../db/destination/messages/found.ts';
 import { readKept } from '../../../db/destination/messages/kept.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { parsedOfKept } from '../../../messages/body.ts';
-import { jsonTextOf, viewOf } from '../../../messages/fields/view.ts';
+import { jsonTextOf, type View, viewOf } from '../../../messages/fields/view.ts';
 import { HIDDEN } from '../../../messages/hide.ts';
 import { JOB_STATES } from '../../../messages/job-state.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -81,9 +81,8 @@ function present(json: string): JobContent {
   return { text, cut, missing: null };
 }
 
-/** The text in another program's letter becomes a JSON string. */
-function dataOf(kinds: Kinds, message: KeptMessage, stored: Buffer): JobContent {
-  const { body } = viewOf(kinds, message, stored);
+/** A text without fields becomes a JSON string. */
+function dataOf({ body }: View): JobContent {
   if (body.format === 'json') return present(jsonTextOf(body.json));
   if (body.format === 'binary' || body.format === 'too_large') return missing(body.format);
   return present(JSON.stringify('text' in body ? body.text : HIDDEN));
@@ -101,7 +100,7 @@ export async function readJobContents(
   if (message.state === 'deleted') return neither('not_kept');
   const sized = sizedOf(message);
   const body = await readWholeBody(pool, sized);
-  const data = () => (body ? dataOf(kinds, message, body) : missing(sized.size === null ? 'not_kept' : 'too_large'));
+  const data = () => (body ? dataOf(viewOf(kinds, message, body)) : missing(sized.size === null ? 'not_kept' : 'too_large'));
   if (message.state !== 'stored') return { data: data(), result: missing('not_yet') };
 
   const kind = kinds.get(message.kind);

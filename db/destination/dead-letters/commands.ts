@@ -80,13 +80,16 @@ export async function readStates(pool: Pool, messageIds: readonly string[]): Pro
   return new Map(rows.map((row) => [row.message_id, row.state]));
 }
 
-export interface Edit {
+export interface EditRequest {
   messageId: string;
   /** The cycle that the operator saw. */
   cycle: number;
-  body: Buffer;
   actor: string;
   comment: string | null;
+}
+
+export interface Edit extends EditRequest {
+  body: Buffer;
   /** The kind's table, and the columns that identify the source row. */
   row: { table: string; identity: Readonly<Record<string, unknown>> };
   /** The message ID in the original body, if it differs from the dead letter's ID. If that message exists, the edit is refused as a duplicate. */
@@ -95,35 +98,50 @@ export interface Edit {
   group?: string;
 }
 export type EditRefusal =
-  | { refused: 'unknown' | 'group' }
+  | { refused: 'unknown' | 'group' | 'changed' }
   | { refused: 'state' | 'cycle'; state: string; cycle: number }
   | { refused: 'copy'; of: string }
   | { refused: 'stored'; as: string };
 
-/** Starts an edit of a dead letter. Refuses if the edited message, or the row that it would store, already exists under another message ID. */
-export const startEdit = (pool: Pool, edit: Edit): Promise<Operation | EditRefusal> =>
+interface EditSteps {
+  /** The new body, if the operation is to write it. */
+  body?: Buffer;
+  /** Runs once the message is locked, and is known to be dead and at the operator's cycle. */
+  check: (client: PoolClient) => Promise<EditRefusal | undefined>;
+  /** Runs in the transaction that starts the operation. */
+  save?: (client: PoolClient, operationId: string) => Promise<void>;
+}
+
+export const startEditWith = (pool: Pool, request: EditRequest, { body, check, save }: EditSteps): Promise<Operation | EditRefusal> =>
   inTransaction<Operation | EditRefusal>(pool, async (client) => {
-    const { messageId, body, actor, comment } = edit;
-    const refusal = await refusalOf(client, edit);
+    const { messageId, actor, comment } = request;
+    const refusal = (await refusalOfState(client, request)) ?? (await check(client));
     if (refusal !== undefined) return refusal;
     const selection = { messageIds: [messageId] };
-    const command = { act: 'edit', selection, actor, comment, rate: null, maxDeadShare: null, body } as const;
-    return (await insertOperation(client, command)) ?? { refused: 'unknown' };
+    const command = { act: 'edit', selection, actor, comment, rate: null, maxDeadShare: null } as const;
+    const operation = await insertOperation(client, { ...command, ...(body && { body }) });
+    if (operation) await save?.(client, operation.id);
+    return operation ?? { refused: 'unknown' };
   });
 
-async function refusalOf(
-  client: PoolClient,
-  { messageId, cycle, row, otherId, group = NO_GROUP }: Edit,
-): Promise<EditRefusal | undefined> {
-  const { rows } = await client.query<{ message_id: string; state: string; cycle: number }>(
-    'select message_id, state, cycle from ingestion.messages where message_id = any ($1::uuid[]) order by message_id for update',
-    [[messageId, otherId ?? messageId]],
-  );
-  const letter = rows.find((one) => one.message_id === messageId);
+async function refusalOfState(client: PoolClient, { messageId, cycle }: EditRequest): Promise<EditRefusal | undefined> {
+  const text = 'select state, cycle from ingestion.messages where message_id = $1 for update';
+  const [letter] = await rowsOf<{ state: string; cycle: number }>(client, text, [messageId]);
   if (letter === undefined) return { refused: 'unknown' };
-  if (letter.state !== TAKES.edit) return { refused: 'state', state: letter.state, cycle: letter.cycle };
-  if (letter.cycle !== cycle) return { refused: 'cycle', state: letter.state, cycle: letter.cycle };
-  if (otherId !== undefined && rows.length > 1) return { refused: 'copy', of: otherId };
+  if (letter.state !== TAKES.edit) return { refused: 'state', ...letter };
+  return letter.cycle === cycle ? undefined : { refused: 'cycle', ...letter };
+}
+
+/** Starts an edit of a dead job. Refuses if the edited message, or the row that it would store, already exists under another message ID. */
+export const startEdit = (pool: Pool, edit: Edit): Promise<Operation | EditRefusal> =>
+  startEditWith(pool, edit, { body: edit.body, check: (client) => refusalOfJob(client, edit) });
+
+async function refusalOfJob(
+  client: PoolClient,
+  { messageId, row, otherId, group = NO_GROUP }: Edit,
+): Promise<EditRefusal | undefined> {
+  const exists = 'select from ingestion.messages where message_id = $1';
+  if (otherId !== undefined && (await hasRow(client, exists, [otherId]))) return { refused: 'copy', of: otherId };
   // A dead letter that holds a position in an ordered group cannot move to another group. In other lanes, its entry is about to be removed.
   const inOtherGroup = `select from ingestion.line e join ingestion.lanes l on l.name = e.lane
                          where message_id = $1 and e.group_key not in ('', $2) and l.ordered`;

@@ -180,7 +180,8 @@ export const readActed = (
                    else coalesce(s.state, 'dead_again') end as state
          from ingestion.operations o join ingestion.acts a on a.operation = o.id left join ingestion.messages m using (message_id)
               left join ingestion.letter_sends s on s.message_id = a.message_id and s.operation = o.id and ${HAS_FATE}
-        where o.id = $1 and a.message_id > coalesce($2::uuid, '00000000-0000-0000-0000-000000000000')
+        -- The edit of another program's letter is in acts before its operation has taken the letter.
+        where o.id = $1 and (o.act <> 'edit' or o.taken > 0) and a.message_id > coalesce($2::uuid, '00000000-0000-0000-0000-000000000000')
      ) acted
       where $3::text is null or state = $3 order by "messageId" limit $4`,
     [id, after ?? null, state ?? null, limit],

@@ -51,13 +51,16 @@ call ingestion.copy_grants('ingestion.letters');
 create index letters_by_id on ingestion.letters (id_hash) where id_hash is not null;
 create index letters_by_body on ingestion.letters (body_hash);
 
--- Has a row for each edit, with the content that the letter had before it.
+-- Has a row for each edit, with the content that the letter had before and after it. The next death replaces the content in `letters`.
 create table ingestion.letter_edits (
-  message_id   uuid not null,
-  operation    uuid not null,
-  chosen_queue integer,
-  properties   bytea not null,
-  body         bytea not null,
+  message_id        uuid not null,
+  operation         uuid not null,
+  chosen_queue      integer,
+  properties        bytea not null,
+  body              bytea not null,
+  edited_queue      integer,
+  edited_properties bytea not null,
+  edited_body       bytea not null,
   primary key (message_id, operation)
 );
 call ingestion.copy_grants('ingestion.letter_edits');
