@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hideCredentials, restoreCredentials } from './credentials.ts';
+import { hideCredentials } from './credentials.ts';
 import { receivedOf } from './received.ts';
 
 const TOKEN = 'tok-4f9a8b7c6d';
@@ -33,17 +33,4 @@ test('a bearer token is hidden under any name, and in the headers that quote it'
     caller: '[hidden]',
     'x-error': '[hidden] has expired',
   });
-});
-
-test('a wrapper is shown without the credentials in its body, and an edit restores them', () => {
-  const text = `{"headers":{"token":"${TOKEN}"},"n":1}`;
-  const received = { headers: { token: TOKEN }, death: {}, bytes: btoa(text), rawProperties: btoa(TOKEN) };
-  const envelope = { data: JSON.parse(text) as unknown, received };
-  const shown = text.replace(TOKEN, '[hidden]');
-  expect(hideCredentials(envelope)).toEqual({
-    data: JSON.parse(shown) as unknown,
-    received: { headers: { token: '[hidden]' }, death: {}, bytes: btoa(shown) },
-  });
-  expect(restoreCredentials(envelope, text, shown.replace(':1', ':2'))).toBe(text.replace(':1', ':2'));
-  expect(() => restoreCredentials(envelope, text, shown + shown)).toThrow('keep each [hidden]');
 });

@@ -105,10 +105,7 @@ export function hideInBody(hide: Hide, body: unknown): unknown {
   if (hide.length > 0 && typeof shown.data === 'string') shown.data = HIDDEN;
   if (isObject(shown.received)) {
     const { error } = shown.received;
-    Object.assign(shown.received, {
-      bytes: undefined,
-      error: typeof error === 'string' ? maskUnknown(error) : error,
-    });
+    Object.assign(shown.received, { bytes: undefined, error: typeof error === 'string' ? maskUnknown(error) : error });
   }
   return shown;
 }
@@ -117,7 +114,12 @@ export function hideInBody(hide: Hide, body: unknown): unknown {
  * Replaces the placeholders left in an edited body with the values from `original`. Throws a `BodyError` if a placeholder is ambiguous,
  * because guessing could mix up two people's data. `redacted` is the original as the operator has seen it.
  */
-export function restoreHidden(hide: Hide, edited: unknown, original: unknown, redacted = hideInBody(hide, original)): unknown {
+export function restoreHidden(
+  hide: Hide,
+  edited: unknown,
+  original: unknown,
+  redacted = hideInBody(hide, original),
+): unknown {
   const restore = (now: unknown, before: unknown, shown: unknown, path: string): unknown => {
     const refuse = (why: string) => new BodyError(`${path.slice(1)} ${why}. Replace ${HIDDEN} with the values`);
     if (typeof now === 'string' && now.includes(HIDDEN)) {

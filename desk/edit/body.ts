@@ -33,7 +33,8 @@ export interface BodyDraft {
   charset?: string;
 }
 
-const valuesOf = ({ sendsBack }: AnyKind, letter: StoredLetter) => valuesOfLetter(letter, bodyOf(letter, sendsBack?.decode));
+const valuesOf = ({ sendsBack }: AnyKind, letter: StoredLetter) =>
+  valuesOfLetter(letter, bodyOf(letter, sendsBack?.decode));
 
 const textOfData = (holder: unknown): string => jsonTextOf(inheritLongNumbers({ data: fieldsOf(holder).data }, holder));
 

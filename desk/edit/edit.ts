@@ -37,8 +37,7 @@ export function draftOf(kind: AnyKind, letter: StoredLetter): BodyDraft & { head
   const isEditable = (name: string, type = typeOf(wires.get(wireNameOf(name)))) =>
     'St'.includes(type) || (isNumberType(type) && type !== 'T');
   const headers = Object.entries(viewOfLetter(kind, letter).headers).flatMap(([name, value]): [string, string][] =>
-    name in letter.headers &&
-    isFree(kind, letter, name) && isEditable(name) && typeof value !== 'object'
+    name in letter.headers && isFree(kind, letter, name) && isEditable(name) && typeof value !== 'object'
       ? [[name, String(value as string | number | boolean)]]
       : [],
   );

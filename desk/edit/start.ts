@@ -30,9 +30,9 @@ export async function startLetterEdit(
     {
       check: async (client) => ((await canBeEdited(client, letter)) ? undefined : { refused: 'changed' }),
       async save(client, operationId) {
- await saveEdit(client, operationId, letter, queues);
- await writeFields(client, kind, [letter]);
-},
+        await saveEdit(client, operationId, letter, queues);
+        await writeFields(client, kind, [letter]);
+      },
     },
   );
 }

@@ -46,14 +46,19 @@ function shapeOf(hide: Hide, { data }: LetterValues): Shape {
   };
 }
 
-/** Returns a mask for the hidden values and the credentials that we can find in a letter. */
+/** Lists the hidden values and the credentials that we can find in a letter. */
+export function hiddenValuesOf(hide: Hide, values: LetterValues): unknown[] {
+  const { data, received, text, dataAsUtf8 } = values;
+  const forms = [
+    { data, received },
+    { data: dataAsUtf8, received: {} },
+  ];
+  const found = forms.flatMap((form) => hiddenValuesIn(hide, form, shapeOf(hide, form)));
+  return hide.length > 0 && text !== undefined ? [...found, valuesOfText(text)] : found;
+}
+
 export const maskOfFound = (hide: Hide, values: LetterValues): Mask =>
-  lazyMask(hide, () => {
-    const { data, received, text, dataAsUtf8 } = values;
-    const forms = [inheritLongNumbers({ data, received }, values), { data: dataAsUtf8, received: {} }];
-    const found = forms.flatMap((form) => hiddenValuesIn(hide, form, shapeOf(hide, form)));
-    return hide.length > 0 && text !== undefined ? [...found, valuesOfText(text)] : found;
-  });
+  lazyMask(hide, () => hiddenValuesOf(hide, values));
 
 /** Like `maskOfFound`. If the body has no fields, we don't know its hidden values, so the mask also removes all that looks like a value. */
 export function maskOfAll(hide: Hide, values: LetterValues): Mask {
@@ -78,7 +83,13 @@ export function withoutCredentials(values: LetterValues): LetterValues {
 /** Also hides the credentials. The result has no `text`, because we cannot tell where the hidden fields are in it. */
 export function withoutHiddenFields(hide: Hide, values: LetterValues): LetterValues {
   const given = Object.assign(withoutCredentials(values), { text: undefined });
-  const shown = replaceHidden(hide, given, () => HIDDEN, shapeOf(hide, values), maskOfAll(hide, values)) as LetterValues;
+  const shown = replaceHidden(
+    hide,
+    given,
+    () => HIDDEN,
+    shapeOf(hide, values),
+    maskOfAll(hide, values),
+  ) as LetterValues;
   if (hide.length > 0 && typeof shown.data === 'string') shown.data = HIDDEN;
   return shown;
 }

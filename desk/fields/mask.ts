@@ -42,7 +42,9 @@ export const hasLetterCredentials = (letter: StoredLetter): boolean =>
 /** Returns the mask for texts that may quote a letter, such as its errors, or undefined if it has nothing to hide. */
 export function maskOfLetter({ hide, sendsBack }: Showing, letter: StoredLetter): Mask | undefined {
   if (hide) return maskOfAll(hide, valuesOfLetter(letter, bodyOf(letter, sendsBack?.decode)));
-  return hasLetterCredentials(letter) ? maskOfFound([], { data: undefined, received: metadataOfLetter(letter) }) : undefined;
+  return hasLetterCredentials(letter)
+    ? maskOfFound([], { data: undefined, received: metadataOfLetter(letter) })
+    : undefined;
 }
 
 /** Like `maskOfLetter`, but also takes a letter whose content is gone. We then no longer know its hidden values. */

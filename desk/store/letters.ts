@@ -53,7 +53,11 @@ const NEXT_BATCH = `
    where (bytes <= ${BATCH.bytes} or nth = 1) and l.body is not null order by place`;
 
 /** Yields the letters in the order of their IDs, one bounded batch at a time. It leaves out those whose content is gone, or is larger than `maxBytes`. */
-export async function* readLetters(database: Database, messageIds: readonly string[], maxBytes = Infinity): AsyncGenerator<StoredLetter[]> {
+export async function* readLetters(
+  database: Database,
+  messageIds: readonly string[],
+  maxBytes = Infinity,
+): AsyncGenerator<StoredLetter[]> {
   for (let start = 0; start < messageIds.length;) {
     const ids = messageIds.slice(start, start + BATCH.letters);
     const rows = await rowsOf<LetterRow & Record<'place' | 'total', number>>(database, NEXT_BATCH, [ids, maxBytes]);

@@ -1,7 +1,9 @@
 // Reads the values that the stored title and errors of a letter may quote, so that they can be masked once its kind hides more.
+import type { Form } from '../../db/destination/masking/texts.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import { bodyOf } from '../fields/body.ts';
+import { hiddenValuesOf } from '../fields/hide.ts';
 import { showingOf, valuesOfLetter } from '../fields/mask.ts';
 import type { StoredLetter } from '../letter.ts';
 import { LETTER_COLUMNS, letterOfRow, type LetterRow, readLetters } from './letters.ts';
@@ -17,14 +19,17 @@ export async function* readQuotedValues(
   { pool, kinds }: { pool: Pool; kinds: Kinds },
   kind: string,
   messageIds: readonly string[],
-): AsyncGenerator<[messageId: string, forms: unknown[]]> {
+): AsyncGenerator<[messageId: string, forms: Form[]]> {
   const decode = showingOf(kinds, kind).sendsBack?.decode;
-  const valuesOf = (letter: StoredLetter) => valuesOfLetter(letter, bodyOf(letter, decode));
+  function formOf(letter: StoredLetter): Form {
+    const body = valuesOfLetter(letter, bodyOf(letter, decode));
+    return { body, findHidden: (hide) => hiddenValuesOf(hide, body) };
+  }
   const edited = new Set((await rowsOf<{ id: string }>(pool, EDITED, [messageIds])).map(({ id }) => id));
   for await (const batch of readLetters(pool, messageIds))
     for (const letter of batch) {
       const { messageId } = letter;
       const earlier = edited.has(messageId) ? await rowsOf<LetterRow>(pool, BEFORE_EDITS, [messageId]) : [];
-      yield [messageId, [...earlier.map(letterOfRow), letter].map(valuesOf)];
+      yield [messageId, [...earlier.map(letterOfRow), letter].map(formOf)];
     }
 }

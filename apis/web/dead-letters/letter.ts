@@ -271,7 +271,8 @@ function shownDetails(
   const isDead = state === 'dead' || state === 'discarded';
   const diedAt = isDead ? settledAt : events.at(-1)?.diedAt;
   // The before and after bodies are returned as strings, with invalid UTF-8 replaced.
-  const textOf = (body: Buffer | null) => body && splitBody(messageId, withoutHidden(kinds, letter, body)).rest.toString();
+  const textOf = (body: Buffer | null) =>
+    body && splitBody(messageId, withoutHidden(kinds, letter, body)).rest.toString();
   return {
     ...shown({ ...letter, reason: letter.reason ?? null, body: null, content: undefined, events: [] }),
     ...letter.foreign,

@@ -38,7 +38,7 @@ export function registerForeignEdit(
         throw new ApiError(503, 'BROKER_UNAVAILABLE', "The letter's broker is unavailable. Try again later.");
       if (!isBodyError(error)) throw error;
       throw invalidRequest(`The edit is refused: ${maskOrOutline(kind, letter)(error.message)}.`);
-    }
+    };
     return { kind, checker, letter, refuse };
   }
 

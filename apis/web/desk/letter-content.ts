@@ -119,5 +119,9 @@ function previewOf(view: View): Preview {
     ?.slice(0, 10 * BODY_START)
     .trim()
     .replace(/\s+/g, ' ');
-  return { key: stringIn(view, 'key'), format: view.body.format, body: start?.slice(0, BODY_START).toWellFormed() ?? null };
+  return {
+    key: stringIn(view, 'key'),
+    format: view.body.format,
+    body: start?.slice(0, BODY_START).toWellFormed() ?? null,
+  };
 }

@@ -20,6 +20,7 @@ import { sourceOf } from '../feed/attempts.ts';
 import { onDestination } from '../requests.ts';
 import { Failure, MessageParams, named, nullable } from '../schemas.ts';
 import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
+import { readDocument, shownDocument } from '../desk/letter-document.ts';
 import { createContentReader, ReceivedField, sizedOf } from './content.ts';
 import { actionsOf, JobDetails, jobOf, readJobContents } from './job.ts';
 import { readRelatives, Relatives } from './relatives.ts';
@@ -147,6 +148,10 @@ export function registerMessageDetails(
     }),
   };
   const readContent = createContentReader(pool, kinds);
+  async function readReceived(message: KeptMessage) {
+    const document = !message.body() && (await readDocument(pool, kinds, message));
+    return (document ? shownDocument(document) : await readContent(sizedOf(message))).received;
+  }
   app.get('/v0/messages/:message_id', { schema }, async (request, reply) => {
     const { received, content } = request.query;
     if (received || content) await guard.requireRole('viewer').call(app, request, reply);
@@ -158,7 +163,7 @@ export function registerMessageDetails(
       actions: actionsOf(message, found),
       ...(message && (await readLetterHistory(services, message))),
       ...(await readShownWait(services, message, () => guard.isViewer(request))),
-      ...(received && message && { received: (await readContent(sizedOf(message))).received }),
+      ...(received && message && { received: await readReceived(message) }),
       ...(content && (await readJobContents(pool, kinds, message))),
     }));
   });

@@ -5,6 +5,9 @@ import type { Found } from '../../../db/destination/messages/found.ts';
 import { readKept } from '../../../db/destination/messages/kept.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { parsedOfKept } from '../../../messages/body.ts';
+import { showingOf } from '../../../desk/fields/mask.ts';
+import { viewOfLetter } from '../../../desk/fields/view.ts';
+import { readLetter } from '../../../desk/store/letters.ts';
 import { jsonTextOf, type View, viewOf } from '../../../messages/fields/view.ts';
 import { HIDDEN } from '../../../messages/hide.ts';
 import { JOB_STATES } from '../../../messages/job-state.ts';
@@ -98,9 +101,15 @@ export async function readJobContents(
   if (!message) return neither('not_yet');
   if (message.isErased) return neither('erased');
   if (message.state === 'deleted') return neither('not_kept');
+  const letter = !message.body() && (await readLetter(pool, message.messageId));
+  if (letter) {
+    const data = dataOf(viewOfLetter(showingOf(kinds, message.kind), letter));
+    return { data, result: missing(message.state === 'stored' ? 'not_kept' : 'not_yet') };
+  }
   const sized = sizedOf(message);
   const body = await readWholeBody(pool, sized);
-  const data = () => (body ? dataOf(viewOf(kinds, message, body)) : missing(sized.size === null ? 'not_kept' : 'too_large'));
+  const data = () =>
+    body ? dataOf(viewOf(kinds, message, body)) : missing(sized.size === null ? 'not_kept' : 'too_large');
   if (message.state !== 'stored') return { data: data(), result: missing('not_yet') };
 
   const kind = kinds.get(message.kind);

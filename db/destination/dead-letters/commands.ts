@@ -112,7 +112,11 @@ interface EditSteps {
   save?: (client: PoolClient, operationId: string) => Promise<void>;
 }
 
-export const startEditWith = (pool: Pool, request: EditRequest, { body, check, save }: EditSteps): Promise<Operation | EditRefusal> =>
+export const startEditWith = (
+  pool: Pool,
+  request: EditRequest,
+  { body, check, save }: EditSteps,
+): Promise<Operation | EditRefusal> =>
   inTransaction<Operation | EditRefusal>(pool, async (client) => {
     const { messageId, actor, comment } = request;
     const refusal = (await refusalOfState(client, request)) ?? (await check(client));

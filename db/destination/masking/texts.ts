@@ -4,7 +4,7 @@ import type { AttemptRecord } from '../../../messages/attempt-record.ts';
 import { fieldsOf, MAX_KEPT_BYTES, parsedOfKept } from '../../../messages/body.ts';
 import { causeKey } from '../../../messages/cause.ts';
 import { hasCredentials } from '../../../messages/credentials.ts';
-import { type Mask, maskOf, maskUnknown, withResults } from '../../../messages/hide.ts';
+import { type Hide, hiddenValuesIn, lazyMask, type Mask, maskUnknown, withResults } from '../../../messages/hide.ts';
 import type { Message } from '../../../messages/message.ts';
 import { receivedOf } from '../../../messages/received.ts';
 import type { AttemptLog } from '../../attempt-log/attempt-log.ts';
@@ -16,11 +16,17 @@ import { DIGEST_OF_TEXTS, type QuotingTexts } from '../messages/transition-parts
 import { type MaskedTexts, maskTexts } from '../messages/transitions.ts';
 import type { Backlog } from './progress.ts';
 
+/** A parsed body that a message has or has had. */
+export interface Form {
+  body: unknown;
+  findHidden: (hide: Hide) => unknown[];
+}
+
 export interface MaskingContext {
   pool: Pool;
   attemptLog: Pick<AttemptLog, 'prepare' | 'rewrite'>;
   /** Yields the values that the texts of other programs' letters may quote. It leaves out the letters whose content is gone. */
-  readLetters: (kind: string, messageIds: readonly string[]) => AsyncIterable<[messageId: string, forms: unknown[]]>;
+  readLetters: (kind: string, messageIds: readonly string[]) => AsyncIterable<[messageId: string, forms: Form[]]>;
   stop: AbortSignal;
 }
 
@@ -69,18 +75,20 @@ type Masks = Record<'text' | 'error', Mask>;
 const EARLIER_BODIES =
   'select body_before as body from ingestion.acts where message_id = $1 and octet_length(body_before) <= $2';
 
+const formOfJob = (body: unknown): Form => ({ body, findHidden: (hide) => hiddenValuesIn(hide, body) });
+
 /** Yields each message with its parsed bodies. Earlier errors may quote the bodies that an edit or an update has replaced. */
 async function* withForms(
   { pool, readLetters }: MaskingContext,
   kind: string,
   messages: readonly Stored[],
-): AsyncGenerator<[Stored, unknown[]]> {
+): AsyncGenerator<[Stored, Form[]]> {
   const jobs = messages.filter(({ died_in: queue }) => queue === null);
   for await (const [job, body] of withBodies(pool, jobs)) {
     const { messageId, isEdited } = job;
     const earlier = isEdited ? await rowsOf<{ body: Buffer }>(pool, EARLIER_BODIES, [messageId, MAX_KEPT_BYTES]) : [];
     const bodies = [...earlier.map((one) => one.body), ...(body ? [body] : [])];
-    yield [job, bodies.map((one) => parsedOfKept(messageId, one))];
+    yield [job, bodies.map((one) => formOfJob(parsedOfKept(messageId, one)))];
   }
   const letters = new Map(messages.flatMap((one) => (one.died_in === null ? [] : [[one.messageId, one] as const])));
   if (letters.size === 0) return;
@@ -93,10 +101,12 @@ async function* withForms(
 }
 
 /** Returns undefined if the message has nothing to hide. */
-function masksOf({ hide }: Backlog, { progress }: Stored, forms: readonly unknown[]): Masks | undefined {
-  if (hide.length === 0 && !forms.some(hasCredentials)) return undefined;
-  const text = withResults(maskOf(hide, ...forms), hide, Object.values(progress?.results ?? {}));
-  const isUnreadable = (form: unknown) => form === undefined || (receivedOf(form) && fieldsOf(form).data === undefined);
+function masksOf({ hide }: Backlog, { progress }: Stored, forms: readonly Form[]): Masks | undefined {
+  if (hide.length === 0 && !forms.some(({ body }) => hasCredentials(body))) return undefined;
+  const ofForms = lazyMask(hide, () => forms.flatMap(({ findHidden }) => findHidden(hide)));
+  const text = withResults(ofForms, hide, Object.values(progress?.results ?? {}));
+  const isUnreadable = ({ body }: Form) =>
+    body === undefined || (receivedOf(body) && fieldsOf(body).data === undefined);
   const error: Mask = hide.length > 0 && forms.some(isUnreadable) ? (one) => maskUnknown(text(one)) : text;
   return { text, error };
 }
