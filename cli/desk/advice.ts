@@ -1,4 +1,5 @@
-// Lays out the queues that lose messages, and the policies for them. Their names must stay text in a terminal and in a shell.
+// Prints the queues that lose messages, and the policies that would fix them. Other people choose the names of queues, so we escape them
+// for the terminal and the shell.
 import type { Fix, Plan } from '../../plugins/preset/desk.ts';
 import { shellWord } from '../../runtime/shell.ts';
 import { escapedJson, number, plain, section, wrap } from '../api-client/text.ts';

@@ -1,4 +1,4 @@
-// The config that the flags of `desk` stand for, as a value and as a file.
+// Turns the flags of `desk` into a config, either as a value or as the source of a file.
 import { destinationIn } from '../../config/database.ts';
 import { environmentOf } from '../../config/define.ts';
 import { loadProjectSettings } from '../../config/project-settings.ts';
@@ -42,8 +42,8 @@ const channelsIn = (env: NodeJS.ProcessEnv) => [
 ];
 
 /**
- * A desk that has already declared queues keeps them, because they may hold its messages. The settings for MongoDB and Kafka
- * need such queues, too. Rejects if the database is unavailable.
+ * Whether the desk needs queues of its own. It keeps any that it has declared before, because they may hold messages. The settings for
+ * MongoDB and Kafka need such queues, too. Rejects if the database is unavailable.
  */
 export async function needsOwnQueues(env: NodeJS.ProcessEnv): Promise<boolean> {
   const { KAFKA_URL, ATTEMPT_LOG_URL } = settingsIn(env);
@@ -66,7 +66,7 @@ export async function openDesk(flags: DeskFlags, given: NodeJS.ProcessEnv) {
   return { config, env: environmentOf(config, given) };
 }
 
-/** Opens the project that has this kind of dead letters. Without a config, that is the command `desk`. */
+/** Opens the project that has this kind of dead letters. If no config has it, this opens the project of the command `desk`. */
 export async function openProjectWith(name: string) {
   const hasConfig = findConfig(ROOT) !== undefined;
   const own = hasConfig ? await openProject() : undefined;
@@ -78,7 +78,10 @@ export async function openProjectWith(name: string) {
   );
 }
 
-/** Opens the project of the config. Without one, that is the command `desk`, if it has used the database. */
+/**
+ * Opens the project of the config. If there is no config, and the command `desk` has used the database, this opens the project of that
+ * command.
+ */
 export async function openProjectOrDesk(): ReturnType<typeof openProject> {
   if (findConfig(ROOT) !== undefined) return openProject();
   const env = loadProjectSettings();

@@ -1,4 +1,4 @@
-// What `doctor` checks for the command `desk`.
+// Runs the checks of `doctor` for the flags of the command `desk`.
 import { destinationIn } from '../../config/database.ts';
 import { runDoctor } from '../../doctor/doctor.ts';
 import { createReport, type Finding } from '../../doctor/finding.ts';
@@ -14,7 +14,7 @@ export async function examineDesk(flags: DeskFlags, given: NodeJS.ProcessEnv): P
   const own: Finding[] = [];
   const report = createReport('desk', own);
   const url = destinationIn(given);
-  // The defaults of these settings are for the demonstration.
+  // We require both settings, because their defaults point to the servers of the demonstration.
   if (!settingsIn(given).RABBITMQ_URL)
     report.problem('settings', 'set RABBITMQ_URL, as in amqp://user:password@localhost:5672/staging');
   if (url === undefined)
@@ -23,7 +23,7 @@ export async function examineDesk(flags: DeskFlags, given: NodeJS.ProcessEnv): P
 
   const { config, env } = await openDesk(flags, given);
   const found = await runDoctor({ ...env, ATTEMPT_LOG_URL: env.ATTEMPT_LOG_URL ?? url }, adaptConfig(config));
-  // The desk serves the health of its consumer on the port of its pages.
+  // The desk's consumer has no port of its own, so we skip the checks of that port.
   const findings = found.filter(({ subject }) => subject !== 'consumer');
   if (findings.some(({ status }) => status === 'problem')) return findings;
   try {

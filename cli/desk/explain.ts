@@ -1,4 +1,4 @@
-// `dead-letters explain`. Fields are other people's text, and must stay text in a terminal and in a shell.
+// Implements `dead-letters explain`. The fields come from other programs, so we escape them for the terminal and the shell.
 import type { Explanation } from '../../apis/web/desk/explanation.ts';
 import { counted } from '../../runtime/progress.ts';
 import { shellWord } from '../../runtime/shell.ts';
@@ -10,7 +10,7 @@ import { duration, moment, number, wrap } from '../api-client/text.ts';
 
 type Group = Explanation['groups'][number];
 
-/** Deaths within this many seconds are worth a mention. */
+/** We mention it if all letters died within this many seconds. */
 const SHORT_TIME = 15 * 60;
 
 /** A shell gives no meaning to `=` and `:` inside an argument. */

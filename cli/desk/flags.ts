@@ -1,4 +1,4 @@
-// The flags that stand for the config of a desk. `desk` and `doctor` both take them.
+// Defines the flags that replace a config for the desk. Both `desk` and `doctor` accept them.
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { LONGEST_DELAY } from '../../messages/failure.ts';
 import { faultOfLink } from '../../desk/fields/links.ts';
@@ -39,7 +39,7 @@ function readWatch(text: string): string {
   throw new InvalidArgumentError('It must be a duration of up to 49 days, such as 30s or 5m.');
 }
 
-/** Commander would take `--no-retry` for the negation of `--retry`. */
+/** Commander would treat `--no-retry` as the negation of `--retry`. */
 const noRetry = () =>
   Object.assign(
     new Option(

@@ -1,4 +1,4 @@
-// What a desk declares in a broker, and what it needs there.
+// Tests what a desk declares in a broker, and which permissions it needs there.
 import type { ConfirmChannel, ConsumeMessage } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
@@ -130,7 +130,7 @@ test('a desk that has queues of its own keeps them until --remove-queues', async
   expect(await definitionsOf(vhost.name)).toEqual(before);
 });
 
-test('--remove-queues leaves a queue with messages that is not known to be ours', async () => {
+test('--remove-queues does not delete a queue with messages that may belong to another program', async () => {
   const { env, channel } = await openWorld();
   await channel.assertQueue('ingestion.primary_queue');
   channel.sendToQueue('ingestion.primary_queue', Buffer.from('{}'));

@@ -1,4 +1,4 @@
-// What `desk` does with --give-back and with --remove-queues.
+// Implements `desk --give-back` and `desk --remove-queues`.
 import { createInterface } from 'node:readline/promises';
 import { isTiedToBroker } from '../../db/destination/recovery/pairing.ts';
 import { giveLettersBack, removeOwnQueues, type Return, withDatabase } from '../../plugins/preset/desk.ts';

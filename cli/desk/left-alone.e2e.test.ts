@@ -1,4 +1,4 @@
-// When a desk leaves a queue alone, when it returns to it, and what a deleted queue does to it.
+// Tests when a desk stops reading a queue, when it resumes, and how it handles a deleted queue.
 import type { ConfirmChannel } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
@@ -18,7 +18,7 @@ async function startFailing(channel: ConfirmChannel, queue: string, type = 'clas
 const send = (channel: ConfirmChannel, queue: string, name: string) =>
   channel.sendToQueue(queue, Buffer.from(JSON.stringify({ name })), { messageId: name });
 
-test('a polled letter that a hanging desk holds is a warning, and reading continues once it is released', async () => {
+test('status warns while a hanging desk holds a polled letter, and reading continues once it is released', async () => {
   const { env, vhost, database, channel, untilStates } = await openWorld();
   await startFailing(channel, 'billing', 'quorum');
   send(channel, 'billing', 'first');
@@ -38,7 +38,7 @@ test('a polled letter that a hanging desk holds is a warning, and reading contin
   await untilStates('dead', 'dead');
 });
 
-test('a taken queue that another program reads is a warning until it is given back, even without letters', async () => {
+test('status warns about a taken queue that another program reads, until it is given back', async () => {
   const { env, channel, untilStates } = await openWorld();
   await startFailing(channel, 'billing');
   send(channel, 'billing', 'first');
@@ -97,7 +97,7 @@ test('the desk starts although the queues in its flags were deleted, but still r
   await expect(desk(env, ...flags, '--no-retry', 'mial')).rejects.toThrow('"mial" matches no queue');
 });
 
-test('stored letters show that a pattern has matched before', async () => {
+test('a pattern is not refused as a typo if we have letters from a queue that it matches', async () => {
   const { env, database, channel, untilStates } = await openWorld();
   const service = await startFailing(channel, 'mail');
   send(channel, 'mail', 'first');

@@ -20,7 +20,7 @@ test('a terminal shows the link', async () => {
   expect(await readdir(folder)).toEqual([]);
 });
 
-test('other output names a private file, which has the link until the desk stops', async () => {
+test('without a terminal, the link is in a private file until the desk stops', async () => {
   const { folder, file, closers } = await surroundings();
   await writeFile(file, 'the link of a desk that was killed', { mode: 0o644 });
   const line = await describeLogin(LINK, folder, { closers }, false);

@@ -1,4 +1,4 @@
-// Which desk owns a queue, and which virtual host owns a letter.
+// Tests which desk owns a queue, and which virtual host a letter belongs to.
 import type { ConfirmChannel } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
@@ -47,7 +47,7 @@ const atOtherAddress = (env: { RABBITMQ_URL: string }) => ({
 
 const failsWith = (stream: 'stdout' | 'stderr', text: RegExp) => ({ [stream]: expect.stringMatching(text) as string });
 
-test('letters go to no other virtual host, until an operator says that it replaces theirs', async () => {
+test('letters are not sent to another virtual host until an operator runs replace-broker', async () => {
   const [production, staging] = await Promise.all([openWorldWithRetry(), openWorld()]);
   // Staging is a copy of production's definitions, which include our markers.
   const definitions = await callManagement(broker.managementUrl, `/definitions/${production.vhost.name}`);
@@ -86,7 +86,7 @@ test('letters still go to their broker at a new address, after its definitions w
   await eventually(() => expect(service.counts()).toEqual({ production: 1 }));
 });
 
-test('a desk at another address is only refused if the one that runs is not connected to its broker', async () => {
+test('a second desk is refused on a copy of the broker, but not at another address of the same broker', async () => {
   const { env, channel } = await openWorld();
   await declare(channel);
   const first = await startDesk(env, TAKE);
@@ -188,7 +188,7 @@ test('the desk reports messages that never died, and gives back only their queue
   await untilStates('dead', 'discarded');
 });
 
-test('the status names the letters that a new reader of their queue has missed', async () => {
+test('status reports our letters from a queue that another program has begun to read', async () => {
   const { env, channel, untilStates } = await openWorld();
   await declare(channel);
   await rejectOnce(channel, 'missed');

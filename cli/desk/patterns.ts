@@ -1,4 +1,5 @@
-// Checks the patterns in the flags of `desk`. A typo is refused, but a queue that a team has deleted must not stop the desk of all others.
+// Checks the patterns in the flags of `desk`. We refuse a pattern that has never matched, because it is probably a typo. One that has
+// matched before only gets a warning, so that one team's deleted queue does not stop the desk for all others.
 import { destinationIn } from '../../config/database.ts';
 import {
   type FlagPattern,
@@ -51,11 +52,14 @@ async function findTypo(pool: Pool, unmatched: readonly FlagPattern[], home: str
 
 export interface CheckedPatterns {
   matched: FlagPattern[];
-  /** Has a text for each pattern that has matched before, but no longer does. */
+  /** One warning for each pattern that has matched before, but no longer does. */
   warnings: string[];
 }
 
-/** Rejects with a `ConfigurationError` if a pattern has never matched. A misspelled exemption would run messages twice. */
+/**
+ * Rejects with a `ConfigurationError` if a pattern has never matched. With a typo in `--no-retry`, we would retry messages that must not
+ * run twice.
+ */
 export async function checkPatterns(
   { take = [], noRetry = [], vhost }: DeskFlags,
   env: NodeJS.ProcessEnv,

@@ -1,4 +1,4 @@
-// Lays out the plan for a virtual host. Its names are other people's text, and must stay text in a terminal and in a shell.
+// Prints the plan for a virtual host. Other people choose the names of queues, so we escape them for the terminal and the shell.
 import { type ClosedHost, type Plan, type PlanOfHost, readPlan, readPlans } from '../../plugins/preset/desk.ts';
 import { listOf } from '../../rabbitmq/hazards/hazard.ts';
 import { definitionsOf, describeAdvice } from './advice.ts';

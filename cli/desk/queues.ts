@@ -1,4 +1,4 @@
-// The queues of other programs, for `dead-letters queues` and `status`.
+// Lists the queues of other programs, for `dead-letters queues` and `status`.
 import type { Queue } from '../../apis/web/desk/queues.ts';
 import { DEATHS } from '../../messages/foreign-death.ts';
 import type { ListOptions } from '../web-command.ts';

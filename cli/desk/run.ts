@@ -1,4 +1,4 @@
-// What `desk` does with --take.
+// Implements `desk --take`.
 import { webService } from '../../apis/web/process.ts';
 import { destinationIn } from '../../config/database.ts';
 import { environmentOf } from '../../config/define.ts';
@@ -23,7 +23,7 @@ import { print } from '../output.ts';
 export function databaseIn(env: NodeJS.ProcessEnv): Promise<string> {
   if (destinationIn(env)) return requireDatabase(env, {}, { hasBroker: true });
   throw new ConfigurationError(
-    'Set DESTINATION_DATABASE_URL, as in postgres://user:password@localhost:5432/app. The letters are kept there',
+    'Set DESTINATION_DATABASE_URL, as in postgres://user:password@localhost:5432/app. The letters are stored there',
   );
 }
 
@@ -34,7 +34,7 @@ export async function requireOwnBroker(
   env: NodeJS.ProcessEnv,
   url: string,
 ): Promise<void> {
-  // The readers of other virtual hosts check those themselves, so that one stops no other.
+  // With `--vhost`, each reader checks its own virtual host, so that a problem in one does not stop the others.
   if (vhost && !(await canEnterHome(env, vhost))) return;
   for (const kind of kinds.values()) await requireOwnOrigin(url, kind, env);
 }
@@ -45,7 +45,8 @@ export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Pr
   const url = await databaseIn(settingsIn(given));
   const config = defineConfig(definitionOf(flags, given, await needsOwnQueues(given)));
   const own = environmentOf(config, given);
-  // A consumer would first mark this virtual host as the database's own, and report that the broker has lost its data.
+  // We check this before the consumer starts. It would mark the wrong virtual host as ours, and then report that the broker has lost its
+  // data.
   await requireOwnBroker(flags, config.kinds, own, url);
   // The web process serves the consumer's health, too.
   const env = { ...own, ATTEMPT_LOG_URL: own.ATTEMPT_LOG_URL ?? url, CONSUMER_HTTP_PORT: undefined };
@@ -56,7 +57,7 @@ export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Pr
   await runProcess({
     ...web,
     name: 'desk',
-    // They stop one after the other.
+    // The web process and the consumer stop one after the other.
     stopTimeout: web.stopTimeout + consumer.stopTimeout,
     async open(host) {
       for (const warning of warnings) host.logger.warn(warning);

@@ -1,4 +1,4 @@
-// The settings of `desk`. The plan needs them without loading the whole library.
+// The default settings of `desk`. They have their own file, so that printing the plan does not load the whole library.
 import { resolvePrefixed } from '../../config/settings.ts';
 
 export const SETTINGS = { RABBITMQ_PREFIX: 'ingestion.' } as const;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { SETTINGS, settingsIn } from './settings.ts';
 
-test("an empty prefixed variable hides the plain one, and the desk's own defaults apply", () => {
+test("the desk's default applies if an empty prefixed variable overrides the plain one", () => {
   const env = {
     RABBITMQ_PREFIX: 'own.',
     INGESTION_RABBITMQ_PREFIX: '',

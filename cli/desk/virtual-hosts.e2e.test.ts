@@ -1,4 +1,4 @@
-// One desk for several virtual hosts whose queues have the same names.
+// Tests one desk that reads several virtual hosts, whose queues have the same names.
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { startService } from '../../desk/service.fixture.ts';
@@ -114,7 +114,7 @@ test('each letter returns to its own virtual host, and --give-back leaves the br
   expect(await Promise.all(hosts.map(({ path }) => definitionsOf(path)))).toEqual(before);
 });
 
-test('a virtual host that appears later is taken, and one that is deleted stops no other', async () => {
+test('a virtual host that appears later is taken, and deleting one does not stop the others', async () => {
   const { env, addVhost, all } = await openBroker();
   // The virtual host of the URL does not exist.
   const first = await addVhost('first');
@@ -139,7 +139,7 @@ test('a virtual host that appears later is taken, and one that is deleted stops 
   await eventually(async () => expect(await running.overview()).not.toContain(`virtual host ${first.name}: `));
 });
 
-test('a retry that waits for a deleted virtual host holds up no other', async () => {
+test('a retry that waits for a deleted virtual host does not delay other retries', async () => {
   const { env, addVhost, all } = await openBroker();
   const [home, gone] = [await addVhost('home'), await addVhost('gone')];
   const running = await startDesk(env, [...all, '--take', 'billing.dlq', '--retry', '1h']);

@@ -4,12 +4,12 @@ import { type Fields, type FieldValue, isContainer, valuesOf } from '../../messa
 import { isEmpty, numberOf, typeOf, type Where } from '../../messages/fields/where.ts';
 import { MIN_GROUP } from './evidence.ts';
 
-/** In characters. A longer text is not proposed as a value. */
+/** We propose no value with more characters than this. */
 export const LONGEST_VALUE = 200;
 /** For each field, we propose this many of the most frequent values, and as many characters. */
 const PER_FIELD = 12;
 const ROUND_BOUNDS = [10, 100, 1e3, 1e4, 1e5, 1e6, 2 ** 31];
-/** A range of IDs may happen to cover the customers of two countries, but means nothing. */
+/** We propose no ranges for fields with these names. A range of IDs may happen to cover the failing customers, but explains nothing. */
 const IDENTIFIER = /(^|[._-])(id|no|code|number|zip)$|[a-z](Id|ID|No|Code|Number)$/;
 
 export interface Weighted {
@@ -23,7 +23,7 @@ export interface Counted {
   weight: number;
 }
 
-/** Returns the text that `=` needs for a value. A shell or a URL could not carry every string. */
+/** Returns the value as the operator `=` needs it, or undefined if it cannot be passed through a shell or a URL. */
 export function textOfValue(value: FieldValue): string | undefined {
   if (isContainer(value) || value === null || value === '') return undefined;
   const text = String(value);
@@ -76,7 +76,7 @@ export function roundestBetween(low: number, high: number): number {
   return high;
 }
 
-/** Proposes the ranges that hold dead letters, but lie beyond all recovered ones. */
+/** Proposes the ranges of a field that contain dead letters, and lie above or below all recovered ones. */
 export function rangesBeyond(field: string, dead: readonly Fields[], recovered: readonly Fields[]): Where[] {
   const usual = IDENTIFIER.test(field) ? [] : numbersIn(recovered, field);
   if (usual.length === 0) return [];
@@ -90,7 +90,10 @@ export function rangesBeyond(field: string, dead: readonly Fields[], recovered: 
   return ranges;
 }
 
-/** `possible` also counts the values that were too rare to propose, because any of them might have been frequent by chance. */
+/**
+ * Proposes the conditions on one field. `possible` also counts the frequent values that we have left out, because each of them was a
+ * further chance for a coincidence.
+ */
 export function conditionsOn(
   field: string,
   dead: readonly Weighted[],
@@ -123,7 +126,7 @@ export function conditionsOn(
     ...ROUND_BOUNDS.filter((bound) => bound <= greatest).map((bound) => on('>=', bound)),
     ...rangesBeyond(field, deadFields, recovered),
     ...whereOf(countBy(dead, { field, operator: '~' }, specialCharactersOf).filter(isFrequent)),
-    // If only a few values fail, a group for each says more than "all but one".
+    // We only propose `!=` if many values fail. Otherwise, a group for each value tells the operator more.
     ...(usual.length === 1 && values.length > MIN_GROUP + 1 ? whereOf(usual) : []),
   ];
   return { proposed, possible: proposed.length + Math.max(0, frequent.length - PER_FIELD) };

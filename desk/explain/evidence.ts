@@ -1,12 +1,11 @@
-// Weighs whether some dead letters could have a condition in common by chance. Letters are numbered in the order of their first failure.
-//
-// An outage kills a row of letters, which share invoice numbers and times. Two rules keep it from looking like a cause. A condition is only
-// compared with the letters that recovered between its first and its last dead letter. And a long row of dead letters, with no recovered one
-// in it, weighs no more than a few usual rows.
+// Tests whether some dead letters could share a condition by chance. The letters are numbered in the order of their first failure, and a
+// run is a sequence of dead letters without a recovered one between them. During an outage, all letters in a long run die, and they share
+// invoice numbers and times. Two rules keep such values from looking like a cause. We only compare a condition with the letters that
+// recovered between its first and its last dead letter, and a long run weighs no more than a few usual runs.
 
-/** A row of dead letters counts for at most this many times the median row. */
-const ROW_CAP = 3;
-/** With less than this, even a perfect split is not evidence. */
+/** A run of dead letters counts for at most this many times the median run. */
+const RUN_CAP = 3;
+/** A condition needs at least this many dead letters, this weight, and this many recovered letters to compare them with. */
 const LEAST = { letters: 5, weight: 3, recovered: 5 };
 /** A condition must be this many times more frequent among the dead letters. */
 const CONTRAST = 20;
@@ -14,25 +13,25 @@ const CONTRAST = 20;
 export const MIN_GROUP = LEAST.letters;
 
 export interface Tally {
-  /** The weight of the open letters that have the condition. */
+  /** The total weight of the unexplained dead letters that meet the condition. */
   weight: number;
   letters: number;
-  /** The recovered letters of the same period that have it. */
+  /** The number of recovered letters from the same period that meet the condition. */
   recovered: number;
-  /** Its share of the open letters, minus its share of the recovered ones. */
+  /** The condition's share of the unexplained dead letters, minus its share of the recovered letters. */
   lift: number;
   /** The natural logarithm of the probability that chance splits the letters like this. It is 0 if the condition is too weak to test. */
   logChance: number;
 }
 
-/** Splits the dead letters into rows, which the recovered letters separate. Two recovered letters in succession have an empty row between them. */
-export function rowsOf(isRecovered: readonly boolean[], isOpen: (letter: number) => boolean): number[][] {
-  const rows: number[][] = [[]];
+/** Splits the dead letters into runs, which the recovered letters separate. Two recovered letters in succession have an empty run between them. */
+export function runsOf(isRecovered: readonly boolean[], isOpen: (letter: number) => boolean): number[][] {
+  const runs: number[][] = [[]];
   for (const [letter, recovered] of isRecovered.entries())
-    if (recovered) rows.push([]);
-    else if (isOpen(letter)) rows.at(-1)?.push(letter);
-  const hasLetters = (row: number[]) => row.length > 0;
-  return rows.slice(rows.findIndex(hasLetters), rows.findLastIndex(hasLetters) + 1);
+    if (recovered) runs.push([]);
+    else if (isOpen(letter)) runs.at(-1)?.push(letter);
+  const hasLetters = (run: number[]) => run.length > 0;
+  return runs.slice(runs.findIndex(hasLetters), runs.findLastIndex(hasLetters) + 1);
 }
 
 function runningTotals(values: Iterable<number>): Float64Array {
@@ -40,13 +39,13 @@ function runningTotals(values: Iterable<number>): Float64Array {
   return Float64Array.from([0, ...values], (value) => (total += value));
 }
 
-/** `open` has the dead letters that no group has explained yet. */
+/** A scale weighs conditions against the recovered letters. `open` has the dead letters that no group has explained yet. */
 export function createScale(isRecovered: readonly boolean[], open: ReadonlySet<number>) {
-  const rows = rowsOf(isRecovered, (letter) => open.has(letter));
-  const median = rows.map(({ length }) => length).sort((a, b) => a - b)[Math.floor((rows.length - 1) / 2)] ?? 0;
-  const cap = Math.max(1, ROW_CAP * median);
+  const runs = runsOf(isRecovered, (letter) => open.has(letter));
+  const median = runs.map(({ length }) => length).sort((a, b) => a - b)[Math.floor((runs.length - 1) / 2)] ?? 0;
+  const cap = Math.max(1, RUN_CAP * median);
   const weights = new Float64Array(isRecovered.length);
-  for (const row of rows) for (const letter of row) weights[letter] = Math.min(1, cap / row.length);
+  for (const run of runs) for (const letter of run) weights[letter] = Math.min(1, cap / run.length);
   const weightBefore = runningTotals(weights);
   const recoveredBefore = runningTotals(isRecovered.map(Number));
   const logFactorials = runningTotals(isRecovered.map((_, n) => Math.log(n + 1)));
@@ -56,7 +55,7 @@ export function createScale(isRecovered: readonly boolean[], open: ReadonlySet<n
   const logChoose = (n: number, k: number) =>
     (logFactorials[n] ?? 0) - (logFactorials[k] ?? 0) - (logFactorials[n - k] ?? 0);
 
-  /** Fisher's exact test. The first term of its sum is the largest, because the condition is more frequent among the dead. */
+  /** Applies Fisher's exact test. The first term of its sum is the largest, because the condition is more frequent among the dead letters. */
   function logChanceOf(dead: number, ofDead: number, recovered: number, ofRecovered: number): number {
     const matching = dead + recovered;
     const termOf = (k: number) => logChoose(ofDead, k) + logChoose(ofRecovered, matching - k);
@@ -93,8 +92,8 @@ export function createScale(isRecovered: readonly boolean[], open: ReadonlySet<n
   return {
     weigh,
     weightOf: (letter: number): number => weights[letter] ?? 0,
-    /** Whether enough letters have recovered among the open ones. */
-    canCompare: rows.length > LEAST.recovered,
+    /** Whether enough letters have recovered in the period of the unexplained ones. */
+    canCompare: runs.length > LEAST.recovered,
   };
 }
 

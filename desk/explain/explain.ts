@@ -1,5 +1,6 @@
-// Finds the few conditions that tell dead letters from recovered ones. We never see the healthy traffic of a queue, but the letters whose
-// retry has succeeded are a sample of it. A fault in the content never recovers, so its condition is frequent among the dead and absent there.
+// Finds the few conditions that distinguish dead letters from recovered ones, whose retry has succeeded. We never see the healthy traffic
+// of a queue, so the recovered letters serve as a sample of it. A letter with faulty content never recovers, so the condition that
+// describes the fault is frequent among the dead letters, and absent among the recovered ones.
 import { isPlain } from '../../messages/failure.ts';
 import type { Fields } from '../../messages/fields/fields.ts';
 import { matcherOf, type Where, writeWhere } from '../../messages/fields/where.ts';
@@ -13,7 +14,7 @@ import {
   roundestBetween,
   textOfValue,
 } from './candidates.ts';
-import { createScale, MIN_GROUP, rowsOf, type Scale, type Tally } from './evidence.ts';
+import { createScale, MIN_GROUP, runsOf, type Scale, type Tally } from './evidence.ts';
 
 export interface Sampled {
   fields: Fields;
@@ -29,16 +30,16 @@ export interface Group {
 }
 
 export interface Findings {
-  /** Conditions that are not chance. */
+  /** The conditions that are too strong to be a coincidence. */
   groups: Group[];
-  /** The most frequent values of the other letters. It is empty unless we had nothing to compare those with. */
+  /** The most frequent values among the unexplained letters. We only list them if too few letters have recovered for a comparison. */
   frequent: Group[];
-  /** Whether most of the other letters failed in one row, while letters recovered before or after it. */
+  /** Whether most unexplained letters failed in one run, while others recovered before or after it. That suggests an outage. */
   isInRow: boolean;
 }
 
 export const MAX_GROUPS = 8;
-/** The probability with which one search may claim a condition that is only chance. */
+/** The highest probability that one search reports a coincidence as a cause. */
 const RISK = 0.005;
 /** We look at this many of the most common fields. */
 const MAX_FIELDS = 100;
@@ -124,7 +125,7 @@ function findGroup(table: Table, open: ReadonlySet<number>, scale: Scale): Candi
   function extended(base: Candidate, others: readonly Candidate[]): Candidate[] {
     return others.map(({ where, members }) => candidateOf([...base.where, ...where], common(base.members, members)));
   }
-  /** A limit may only apply to some letters, such as the amounts in one currency. */
+  /** Adds a range to a condition, because a limit may only apply to some letters, such as the amounts in one currency. */
   function limited(base: Candidate): Candidate[] {
     const ownDead = table.fieldsOf(base.members.filter((letter) => open.has(letter)));
     const ownRecovered = table.fieldsOf(table.recoveredAmong(base.members));
@@ -137,7 +138,7 @@ function findGroup(table: Table, open: ReadonlySet<number>, scale: Scale): Candi
   ];
   const triples = promising(pairs, COMBINED.pairs).flatMap((base) => extended(base, parts));
 
-  // The more conditions we could have tried, the more evidence one of them needs.
+  // The more conditions we could have tried, the more evidence each one needs. This is the Bonferroni correction.
   const isTelling = ({ letters, members }: Candidate) => letters >= MIN_GROUP && members.length < table.all.length;
   const untried = ofFields.reduce((sum, { proposed, possible }) => sum + possible - proposed.length, 0);
   const tried = untried + singles.filter(isTelling).length;
@@ -148,7 +149,7 @@ function findGroup(table: Table, open: ReadonlySet<number>, scale: Scale): Candi
   return significant.sort(byEvidence)[0];
 }
 
-/** Moves each bound up to the letters that only this group explains, so that it does not reach into other groups by accident. */
+/** Moves the bound of each range close to the letters that only this group explains, so that it does not also select letters of other groups. */
 function tightened(table: Table, where: readonly Where[], own: readonly number[]): Where[] {
   return where.map((one) => {
     if (one.operator !== '>=' && one.operator !== '<') return one;
@@ -169,14 +170,14 @@ function tightened(table: Table, where: readonly Where[], own: readonly number[]
 
 /** Drops the groups that later ones have made unnecessary, and tightens the others. */
 function tidied(table: Table, found: readonly Candidate[]): Group[] {
-  const kept = new Set(found);
+  const needed = new Set(found);
   const onlyIn = (group: Candidate) => {
-    const others = new Set([...kept].flatMap((one) => (one === group ? [] : one.members)));
+    const others = new Set([...needed].flatMap((one) => (one === group ? [] : one.members)));
     return group.members.filter((letter) => !table.isRecovered[letter] && !others.has(letter));
   };
-  for (const group of found) if (onlyIn(group).length === 0) kept.delete(group);
+  for (const group of found) if (onlyIn(group).length === 0) needed.delete(group);
   const isDead = (letter: number) => !table.isRecovered[letter];
-  return [...kept].map((group) => {
+  return [...needed].map((group) => {
     const where = tightened(table, group.where, onlyIn(group));
     const members = table.membersOf(where);
     const period = members.slice(members.findIndex(isDead), members.findLastIndex(isDead));
@@ -207,10 +208,10 @@ function frequentValues(table: Table, open: ReadonlySet<number>): Group[] {
     .map(({ where, recovered }) => ({ where, recovered }));
 }
 
-/** One row counts as an outage if it has at least this many letters, and this share of the unexplained ones. */
+/** One run counts as an outage if it has at least this many letters, and this share of the unexplained ones. */
 const OUTAGE = { letters: 20, share: 0.5 };
 
-/** `pause` is awaited between the rounds, each of which can take a tenth of a second. */
+/** Awaits `pause` before each round, because a round can block the event loop for a tenth of a second. */
 export async function explain(sample: readonly Sampled[], pause: () => Promise<unknown>): Promise<Findings> {
   const table = createTable(sample);
   const open = new Set(table.all.filter((letter) => !table.isRecovered[letter]));
@@ -224,8 +225,8 @@ export async function explain(sample: readonly Sampled[], pause: () => Promise<u
     for (const letter of group.members) open.delete(letter);
     scale = createScale(table.isRecovered, open);
   }
-  const rows = rowsOf(table.isRecovered, (letter) => open.has(letter));
-  const longest = greatestOf(rows.map(({ length }) => length));
+  const runs = runsOf(table.isRecovered, (letter) => open.has(letter));
+  const longest = greatestOf(runs.map(({ length }) => length));
   const hasRecovered = table.isRecovered.includes(true);
   return {
     groups: tidied(table, found),

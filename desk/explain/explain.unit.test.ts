@@ -60,7 +60,7 @@ describe.each([
     expect(sorted(selected)).toEqual(sorted(faults.map((fault) => planted(lines, fault))));
   });
 
-  test('failures by chance get no group', async () => {
+  test('random failures get no group', async () => {
     for (let seed = 1; seed <= 6; seed += 1) {
       const random = seededRandom(seed);
       const { written, frequent } = await run(lines, random, { dies: () => random() < 0.03 });
@@ -76,7 +76,7 @@ describe.each([
     expect(withChance).toMatchObject({ written: [], isInRow: true });
   });
 
-  test('a fault is found beside an outage and failures by chance', async () => {
+  test('a fault is found despite an outage and random failures', async () => {
     const random = seededRandom(4);
     const dies: Scene['dies'] = (line, n) => FAULTS.tenantAndKey(line) || (n > 3_000 && n < 3_500) || random() < 0.01;
     const { selected, isInRow } = await run(lines, random, { dies });
@@ -99,7 +99,7 @@ test('ten recovered letters are enough for a clear fault', async () => {
   expect((await run(lines, seededRandom(6), scene)).written).toEqual([['body.quantity<0']]);
 });
 
-test('a number that arrives as a string is a group', async () => {
+test('letters that have a number as a string form a group', async () => {
   const odd = lines.map((line, n) => (n % 90 ? line : { ...line, body: { ...line.body, quantity: String(n % 7) } }));
   const { written } = await run(odd, seededRandom(7), { dies: ({ body }) => typeof body.quantity === 'string' });
   expect(written).toEqual([['body.quantity:string']]);

@@ -16,7 +16,10 @@ import { symfony } from './symfony.ts';
 import { watermill } from './watermill.ts';
 import { wolverine } from './wolverine.ts';
 
-/** Several can recognize one message, and the first answer counts. Spring comes late, because other programs also use its header names. */
+/**
+ * Several frameworks can recognize one message, and the first answer wins. Spring comes late, because other programs also use its header
+ * names.
+ */
 export const FRAMEWORKS: readonly Framework[] = [
   celery,
   massTransit,
@@ -44,7 +47,7 @@ export function firstAnswer<Answer>(
       const answer = question(framework);
       if (answer !== undefined) return answer;
     } catch {
-      // The next framework may know.
+      // The next framework may have an answer.
     }
   return undefined;
 }

@@ -11,7 +11,7 @@ import { whyNoCanary } from '../send/canary.ts';
 import { headersAfterRedrive, propertiesFor } from '../send/properties.ts';
 import { FRAMEWORKS } from './all.ts';
 
-test('the list has the framework of each file', async () => {
+test('every framework in the folder is listed', async () => {
   const files = readdirSync(import.meta.dirname).filter((file) =>
     /^(?!all\.|framework\.|message\.|values\.)\w+\.ts$/.test(file),
   );

@@ -1,4 +1,4 @@
-// Dramatiq has a task's ID, retry count and error in the body. It drops our header when it retries a task.
+// Dramatiq stores a task's ID, retry count and error in the body. It drops our header when it retries a task.
 import { fieldsOf } from '../../messages/body.ts';
 import type { Framework } from './framework.ts';
 import { errorIn, textOf, zeroedInJson } from './values.ts';

@@ -43,13 +43,13 @@ function wireValueIn(header: unknown): Buffer {
   return (code === DECIMAL ? wireDecimalOf(text) : wireNumberOf(NUMBERS[code] ?? '', text)) ?? wireValueOf(value);
 }
 
-/** It only sets the type of the messages that it has serialized itself, to the names of a class and its assembly. */
+/** EasyNetQ only sets the property `type` if it has serialized the message itself. The value names a class and its assembly. */
 const CLASS_NAME = /^[\w.+`[\]]+(, |:)[\w.]+/;
 const BINARY_FORMAT = /protobuf|msgpack|avro|cbor|bson|zip|zstd|deflate|^(image|audio|video)\//i;
 
 /**
- * A service writes the body as UTF-8 text by default, or in Base64, and the wrapper does not say which. For a text that is valid Base64, the
- * properties decide if they fit only one of the two. Returns undefined otherwise.
+ * The wrapper has the body either as UTF-8 text, which is the default, or in Base64, and does not say which. If the text is valid Base64,
+ * we decide by the properties. Returns undefined if they fit both encodings.
  */
 function encodingOf(text: string, properties: Record<string, unknown>): 'text' | 'base64' | undefined {
   const decoded = Buffer.from(text, 'base64');
@@ -70,14 +70,14 @@ const DAMAGED =
   'EasyNetQ seems to have damaged its body, which was not UTF-8. Have it published again, and give the service the ' +
   'Base64ErrorMessageSerializer. To send it as it is, edit the letter, and add "MessageEncoding": "text" to the wrapper';
 
-/** `MessageEncoding` is our own field, with which an operator settles a doubt. */
+/** EasyNetQ does not write the field `MessageEncoding`. An operator adds it in an edit, to tell us the encoding. */
 function bodyIn(wrapper: Record<string, unknown>): Pick<Unwrapped, 'body' | 'doubt'> {
   const text = String(wrapper.Message);
   if (wrapper.MessageEncoding === 'text') return { body: Buffer.from(text) };
   const encoding = wrapper.MessageEncoding ?? encodingOf(text, fieldsOf(wrapper.BasicProperties));
   const decoded = encoding === 'base64' ? fromBase64(text) : undefined;
   if (decoded) return { body: decoded };
-  // This character replaces each byte that is not valid UTF-8.
+  // EasyNetQ writes U+FFFD for each byte that is not valid UTF-8.
   return {
     body: Buffer.from(text),
     doubt: encoding !== 'text' ? AMBIGUOUS : text.includes('\uFFFD') ? DAMAGED : undefined,
@@ -133,7 +133,7 @@ export const easyNetQ: Framework = {
     };
   },
   recognizes: ({ properties }) => properties.type?.startsWith('EasyNetQ.SystemMessages.Error') === true,
-  // If the broker has dead-lettered a wrapper, it goes back to the queue of wrappers.
+  // A wrapper with `x-death` comes from a service that reads wrappers, so it can go back unopened.
   whyUseless: ({ wrapper, headers }) =>
     wrapper || 'x-death' in headers
       ? undefined

@@ -1,4 +1,4 @@
-// The headers that services without a framework usually write, in any case and with any separators.
+// Reads the headers that services without a framework usually write. Their names can have any case and any separators.
 import { fieldsOf } from '../../messages/body.ts';
 import type { FailedMessage, Framework, Headers, Report } from './framework.ts';
 import { errorIn, joined, keyOf, parsed, textOf, zeroed } from './values.ts';
@@ -35,7 +35,7 @@ const isNamed = (name: string, pattern: RegExp): boolean =>
 export const prefixedIn = (headers: Headers): Headers =>
   Object.fromEntries(Object.entries(headers).filter(([name]) => /^x/i.test(name)));
 
-/** Lists the names that match, in the order of the patterns. Those with the prefix come first. */
+/** Lists the names that match, in the order of the patterns. Names that begin with `x` come first. */
 const namesOf = (headers: Headers, ...patterns: RegExp[]): string[] =>
   [prefixedIn(headers), headers].flatMap((some) =>
     patterns.flatMap((pattern) => Object.keys(some).filter((name) => isNamed(name, pattern))),
@@ -48,8 +48,9 @@ const firstText = (headers: Headers, pattern: RegExp): string | undefined =>
   valuesOf(headers, pattern).map(textOf).find(Boolean);
 
 /**
- * Lists the headers that a service has most likely added when it parked a message: one for each part of its report. The name of its queue
- * is among them, because a service may pass its headers on to the next one, whose failure would then name the wrong queue.
+ * Lists the headers that a service has most likely added when it parked a message: one each for the error, its type, its stack and the
+ * queue. A redrive also removes the queue, because the service may copy its headers to the next service, whose failure would then name the
+ * wrong one.
  */
 export function parkingHeadersOf(headers: Headers, hasOtherErrorHeader: boolean): string[] {
   const parts = [hasOtherErrorHeader ? [] : ERRORS, [TYPE], [STACK], [QUEUE]];

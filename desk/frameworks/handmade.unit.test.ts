@@ -14,7 +14,7 @@ const REJECTED = {
 test.each([
   ...['x-error', 'X-Error', 'x_error', 'x-exception', 'x-error-message', 'x-last-error'],
   ...['x-failure-reason', 'x-death-reason', 'x-dead-letter-reason'],
-])('the header %s has the error, and does not go back', (name) => {
+])('the header %s becomes the cause, and a redrive removes it', (name) => {
   expect(deathBy({ [name]: 'declined' })).toMatchObject({ message: 'declined', last: 'reported' });
   expect(headersAfterRedrive(messageWith({ [name]: 'declined', tenant: 'a' }), undefined)).toEqual({ tenant: 'a' });
 });
@@ -27,7 +27,7 @@ test.each(['x-original-queue', 'x-originalQueue', 'x-source-queue'])(
   },
 );
 
-test("a header without the prefix x- is read, but goes back, because it may be the publisher's", () => {
+test("a redrive keeps an error header without the prefix x-, because it may be the publisher's", () => {
   const headers = { errorMessage: 'declined', original_queue: 'billing' };
   expect(deathBy(headers)).toMatchObject({ message: 'declined', last: 'reported', queue: 'billing' });
   expect(headersAfterRedrive(messageWith(headers), undefined)).toEqual(headers);
@@ -57,12 +57,12 @@ test.each([
   expect(deathBy({ 'x-error': 'declined', 'x-ingestion-retry': value })).toMatchObject({ message: 'declined', last });
 });
 
-test('a rejection stays one if the message has a reason, as after the outcome modified', () => {
+test('a rejected message with a reason from the AMQP 1.0 outcome modified still counts as rejected', () => {
   for (const name of ['x-opt-dead-letter-reason', 'x-error'])
     expect(deathBy({ ...REJECTED, [name]: 'declined' })).toMatchObject({ message: 'declined', last: 'rejected' });
 });
 
-test('the header error of a rejected message belongs to that message', () => {
+test('the header "error" of a rejected message does not become its cause', () => {
   const headers = { ...REJECTED, error: 'disk full' };
   expect(deathBy(headers).message).toBe('a consumer of queue billing rejected it');
   expect(headersAfterRedrive(messageWith(headers), undefined)).toEqual({ error: 'disk full' });

@@ -40,7 +40,7 @@ function propertiesIn(given: unknown): Fields | undefined {
 
 const isPair = (value: unknown): value is [string, unknown] => Array.isArray(value) && typeof value[0] === 'string';
 
-/** The JSON parser has turned an integer with many digits into a string. */
+/** Our JSON parser reads an integer with many digits as a string, so this turns those back into integers. */
 function headersIn(table: Fields): Unwrapped['headers'] {
   return Object.entries(table).map(([name, value]) => {
     const integer = hasLongNumbers(table, name) ? wireNumberOf('l', textOf(value) ?? '') : undefined;

@@ -43,7 +43,7 @@ export const massTransit: Framework = {
       basis: named ? 'named' : 'guess',
     };
   },
-  // It parks a message with the key of its delivery. Each queue has a fanout exchange of the same name.
+  // MassTransit keeps the routing key when it parks a message, and gives each queue a fanout exchange of the same name.
   routeOf: ({ exchange, routingKey }, queue) =>
     ERROR_QUEUE.test(exchange) ? { exchange: ownExchangeOf(queue), routingKey } : undefined,
   failureHeaders: /^MT-(Fault-|Reason$)/,

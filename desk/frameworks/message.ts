@@ -1,4 +1,5 @@
-// A letter as its framework sees it. We store and give back a wrapper as we have read it, but show, identify and send the message inside.
+// Opens the wrappers into which some frameworks put a failed message. We store and give back the wrapper as we have read it, but show,
+// identify and send the message inside.
 import type { Payload } from '../../messages/incoming.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import type { Metadata } from '../../messages/received.ts';
@@ -14,7 +15,7 @@ import type { StoredLetter } from '../letter.ts';
 /** The properties of a message have to fit into one frame. */
 const MAX_PROPERTY_BYTES = 128 * 1024;
 
-/** The broker's record of earlier deaths would look like the reason why the wrapper is here. */
+/** We drop these headers from a wrapped message. They record its earlier deaths, and would be mistaken for the reason why it was parked. */
 const OF_EARLIER_DEATHS = /^x-(death$|first-death-|last-death-)/;
 
 const NUMBER_TYPES: Partial<Record<string, string>> = { deliveryMode: 'B', priority: 'B', timestamp: 'T' };
@@ -91,7 +92,10 @@ export function withMessageInside(letter: StoredLetter, message = messageOf(lett
   return described;
 }
 
-/** The properties of a letter's message, in wire format. An operator's edits are among the letter's own headers, so those win. */
+/**
+ * Returns the properties of a letter's message in wire format. The letter's own headers override those inside its wrapper, because they
+ * hold an operator's edits.
+ */
 export function propertiesOfLetter(letter: StoredLetter): SplitProperties {
   const own = splitProperties(letter.rawProperties);
   const { wrapper } = messageOfLetter(letter);
@@ -100,7 +104,7 @@ export function propertiesOfLetter(letter: StoredLetter): SplitProperties {
   return { ...inner, headers: [...new Map([...(inner.headers ?? []), ...(own.headers ?? [])])] };
 }
 
-/** The data that the desk shows and searches. A body that is not JSON has none, which is not an error. */
+/** Returns the data that the desk shows and searches. A body that is not JSON has none, which is not an error. */
 export function payloadOf(message: FailedMessage, kind: AnyKind): Payload {
   const { queue, exchange, routingKey, headers, properties, body } = message;
   const { payload } = decodeDelivery(body, { queue, exchange, routingKey, headers, properties }, kind);

@@ -13,7 +13,7 @@ export const nServiceBus: Framework = {
     time: dotNetTimeOf(headers['NServiceBus.TimeOfFailure']),
     queue: textOf(headers['NServiceBus.FailedQ']),
   }),
-  // In its conventional topology, each queue has a fanout exchange of the same name, and no message has a routing key.
+  // In the conventional topology of NServiceBus, each queue has a fanout exchange of the same name, and messages have no routing key.
   routeOf: ({ exchange, routingKey, queue: errorQueue }, queue) =>
     exchange === errorQueue && routingKey === '' ? { exchange: ownExchangeOf(queue), routingKey } : undefined,
   failureHeaders: /^NServiceBus\.(ExceptionInfo\.|FailedQ$|TimeOfFailure$)/,

@@ -19,7 +19,7 @@ export const rebus: Framework = {
     const { error } = errorIn(details?.split(BEFORE_EXCEPTION).at(-1));
     return { error, stack: details === error ? undefined : details, queue: textOf(headers['rbs2-source-queue']) };
   },
-  // The routing key of an event is the name of its type. That of a command is the name of its queue, which is also our default.
+  // Rebus routes an event by the name of its type. It routes a command by the name of its queue, which is also our default.
   routeOf({ headers }, queue) {
     if (headers['rbs2-intent'] !== 'pub') return undefined;
     const binding = queue?.bindings.find(({ key }) => key === headers['rbs2-msg-type']);

@@ -16,7 +16,7 @@ export const spring: Framework = {
       stack,
       ...recordedRouteOf(prefixedIn(headers)),
     };
-    // The binder publishes the failures of queue `name` to `name.dlq`, with that name as their routing key.
+    // The binder publishes the failures of queue `name` to `name.dlq`, with `name` as their routing key.
     const isOfBinder = queue === `${routingKey}.dlq` && routingKey !== report.routingKey;
     return isOfBinder ? { ...report, queue: routingKey, basis: 'routingKey' } : report;
   },

@@ -60,11 +60,14 @@ function stampOf({ headers, body }: FailedMessage, stamp: string, fields: readon
   });
 }
 
-/** The transport from which the message has come to the failure transport. */
+/** Returns the transport in which the message failed, if Symfony has moved it to the failure transport. */
 const transportOf = (message: FailedMessage): string | undefined =>
   stampOf(message, 'SentToFailureTransportStamp', ['originalReceiverName'])[0];
 
-/** Lists the numbers of the message's latest retries. A redrive renames the key of these stamps, and their objects stay behind it. */
+/**
+ * Lists the counts of the message's latest retries. A redrive only renames the key of these stamps, so we skip the old ones before the
+ * current key.
+ */
 function retryCountsOf({ headers, body }: FailedMessage): number[] {
   const header = headers[`${STAMP_HEADER}RedeliveryStamp`];
   if (typeof header === 'string')
@@ -75,14 +78,14 @@ function retryCountsOf({ headers, body }: FailedMessage): number[] {
   return counts.map(([, count]) => Number(count));
 }
 
-/** The copy in the failure transport follows the last attempt, although its own count starts again at 0. */
+/** The copy in the failure transport has the count 0, but it follows the last attempt, so we continue from the count before it. */
 function retriesOf(message: FailedMessage): number | undefined {
   const counts = retryCountsOf(message);
   const retries = transportOf(message) === undefined ? (counts.at(-1) ?? 0) : (counts.at(-2) ?? 0) + 1;
   return Number.isInteger(retries) && retries >= 0 && retries <= MOST_RETRIES ? retries : undefined;
 }
 
-/** The name of the exchange can contain underscores, too, so each ending may be the queue. */
+/** Lists the queues that a delay queue's name may refer to. Underscores separate its parts, but can also occur within them. */
 function queuesInDelayQueue(name: unknown): string[] {
   const parts = DELAY_QUEUE.exec(textOf(name)?.slice(0, 255) ?? '')?.[1]?.split('_') ?? [];
   return parts.slice(1).map((_, n) => parts.slice(n + 1).join('_'));
@@ -98,7 +101,10 @@ function queuesOf(message: FailedMessage, survey: Survey | undefined): string[] 
   return likely.filter((name) => survey?.queues.has(name) !== false).slice(0, 1);
 }
 
-/** A worker polls its queue, which by default has the name of its fanout exchange. All transports share the exchange `delays`. */
+/**
+ * Whether a queue seems to belong to a Symfony worker. A worker polls its queue, which by default has a fanout exchange of the same name.
+ * All transports share the exchange `delays`.
+ */
 function seemsOfWorker({ name, consumers, bindings, statistics }: SurveyedQueue, { exchanges }: Survey): boolean {
   if (consumers?.length) return false;
   const delays = exchanges.get('delays');

@@ -79,7 +79,7 @@ export function zeroed(value: Buffer): Buffer {
   return /^S.{4}\d+$/s.test(encoded) ? headerValueOf('0') : value;
 }
 
-/** Each try parses the whole body. */
+/** We try only this many counters at each end of a body, because each try parses the whole body. */
 const MAX_TRIES = 10;
 
 /**
@@ -91,7 +91,7 @@ export function zeroedInJson(body: Buffer, parent: string, name: string): Buffer
   if (!countIn(body)) return body;
   const text = body.toString('latin1');
   const counters = [...text.matchAll(new RegExp(`("${name}"\\s{0,9}:\\s{0,9}"?)\\d+`, 'g'))];
-  // The message's own data can have a field with the same name. That usually comes first.
+  // The message's own data can have a field with the same name. The data usually comes first, so we begin at the end.
   const likely = [...counters.slice(-MAX_TRIES).reverse(), ...counters.slice(0, MAX_TRIES)];
   for (const { index, 0: whole, 1: prefix = '' } of likely) {
     const edited = Buffer.from(`${text.slice(0, index)}${prefix}0${text.slice(index + whole.length)}`, 'latin1');

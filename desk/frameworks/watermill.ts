@@ -1,4 +1,4 @@
-// Watermill's middleware `PoisonQueue` records the topic of a failed message. The config of the subscriber has turned that into a queue.
+// Watermill's middleware `PoisonQueue` records the topic of a failed message, but not its queue, which depends on the subscriber's config.
 import type { Framework } from './framework.ts';
 import { errorIn, textOf } from './values.ts';
 
@@ -18,7 +18,7 @@ export const watermill: Framework = {
       )
       .map(({ name }) => name);
   },
-  // A message has the key with which the subscriber has bound its queue. That is empty if the topic is an exchange.
+  // Watermill publishes with the key of the subscriber's binding. That key is empty if the topic is an exchange.
   routeOf({ headers: { topic_poisoned: topic } }, queue) {
     const binding = queue?.bindings.find(({ source, key }) => key === topic || (source === topic && key === ''));
     return binding && { exchange: binding.source, routingKey: binding.key };

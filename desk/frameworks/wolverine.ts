@@ -1,5 +1,5 @@
-// Wolverine rejects a failed message. With a durable inbox or in its enhanced mode, it parks a copy with the error instead, and since 6.21
-// also with the queue.
+// Wolverine usually rejects a failed message. With a durable inbox or in its enhanced mode, it parks a copy with the error instead. Since
+// version 6.21, that copy also names the queue.
 import type { Framework } from './framework.ts';
 import { dotNetTimeOf, joined, queueOfAddress, textOf, timeOf, zeroed } from './values.ts';
 

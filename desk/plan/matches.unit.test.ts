@@ -135,20 +135,17 @@ describe.each<[verdict: string, byPattern: boolean, byName: boolean, Row[]]>([
     true,
     [['its reader stopped long ago', { queues: { a: SERVED, x: {} } }, { x: { readerSeenAgo: COURTESY + 1 } }]],
   ],
-])(
-  'the verdict is %s, and whether * and the exact name take the queue is %s and %s',
-  (verdict, byPattern, byName, rows) => {
-    test.each(rows.map(([situation, described, known]) => ({ situation, described, known })))(
-      'if $situation',
-      ({ described, known }) => {
-        const ofQueue = (patterns: string[]) =>
-          match(described, known, { patterns }).find(({ queue }) => queue.name === 'x');
-        const [wild, exact] = [ofQueue(['*']), ofQueue(['x'])];
-        expect([wild?.verdict.is, !wild?.obstacle, !exact?.obstacle]).toEqual([verdict, byPattern, byName]);
-      },
-    );
-  },
-);
+])('the verdict is %s (taken by *: %s, taken by its exact name: %s)', (verdict, byPattern, byName, rows) => {
+  test.each(rows.map(([situation, described, known]) => ({ situation, described, known })))(
+    'if $situation',
+    ({ described, known }) => {
+      const ofQueue = (patterns: string[]) =>
+        match(described, known, { patterns }).find(({ queue }) => queue.name === 'x');
+      const [wild, exact] = [ofQueue(['*']), ofQueue(['x'])];
+      expect([wild?.verdict.is, !wild?.obstacle, !exact?.obstacle]).toEqual([verdict, byPattern, byName]);
+    },
+  );
+});
 
 test('a question prints the flag that answers it, quoted for a shell', () => {
   const [found] = match({ queues: { a: to('my queue'), 'my queue': {} } });
@@ -170,7 +167,7 @@ test('a pattern does not take an error queue again after we have given it back m
 });
 
 test.each(['errors', '*errors'])(
-  '%s says why it leaves a taken error queue that another program consumes',
+  'the pattern %s reports why it stops reading an error queue that another program consumes',
   (pattern) => {
     const described: Described = { queues: { errors: { consumers: 1 } }, claims: [[DESK.prefix, 'errors']] };
     const [found] = match(described, { errors: { isTaken: true } }, { patterns: [pattern] });

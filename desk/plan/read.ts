@@ -73,7 +73,7 @@ export const readPlan = (env: NodeJS.ProcessEnv): Promise<PlanOfHost> => withSur
 
 const LOOKS_AT_ONCE = 4;
 
-/** Looks at each virtual host that matches. One that cannot be used stops no other. */
+/** Reads the plan of each virtual host that matches. If one cannot be used, we report that and continue with the others. */
 async function lookAtEach<T>(env: NodeJS.ProcessEnv, names: readonly string[], use: (look: Look) => T | Promise<T>) {
   return pLimit(LOOKS_AT_ONCE).map(names, (name) =>
     withSurvey(env, name, use).catch((error: unknown): ClosedHost => {

@@ -16,11 +16,14 @@ export interface Death extends Omit<Route, 'queue'> {
   stack?: string | undefined;
   /** The queue where processing failed. */
   queue?: string | undefined;
-  /** Set if nothing names that queue, but the survey leaves only one. It is for lists and filters, and a send checks it again. */
+  /** Set if no header names that queue, but the survey allows only one. Lists and filters use it, and each send infers it again. */
   inferredQueue?: string | undefined;
   /** Set if several queues are possible. Their services may each have parked the same message. */
   isAmbiguous?: boolean;
-  /** Whether its service has published it to the dead-letter queue. It may then lack any header or property of the delivery. */
+  /**
+   * Whether the service itself has published the message to the dead-letter queue. A parked message may lack any of its original headers
+   * and properties.
+   */
   isParked: boolean;
   /** The original `expiration` property, which the broker removes when it dead-letters a message. */
   expiration?: string | undefined;
@@ -29,11 +32,11 @@ export interface Death extends Omit<Route, 'queue'> {
   /** When it last died, if the broker or a framework has recorded that. */
   diedAt?: Date | undefined;
   /**
-   * The broker's reason for the last death, such as `rejected`, which includes a service that asks for our retries. It is `reported` if the
-   * service has given up, and `copied` if its framework has rejected it after keeping a copy.
+   * The broker's reason for the last death, such as `rejected`. A parked message that asks for our retries also counts as `rejected`. The
+   * reason is `reported` if the service has given up, and `copied` if its framework has published a copy before rejecting it.
    */
   last?: string | undefined;
-  /** Like `last`, but for the death in `queue`, which a delay queue may have followed. */
+  /** The reason for the death in `queue`. It differs from `last` if the message has since expired in a delay queue. */
   how?: string | undefined;
 }
 
@@ -54,7 +57,7 @@ export function frameworkReportOf(message: FailedMessage): Report | undefined {
   });
 }
 
-/** A header such as `error` may be a part of the message, so without the prefix `x-`, it only counts if the service has parked that. */
+/** A header such as `error` may come from the publisher. So a name without the prefix `x-` only counts if the service has parked the message. */
 function handmadeReportOf(message: FailedMessage, isParked: boolean): Report {
   const all = Object.entries(message.headers);
   const headers = isParked ? message.headers : Object.fromEntries(all.filter(([name]) => /^x/i.test(name)));
@@ -84,7 +87,7 @@ export const lastDeathOf = (headers: Headers): Headers | undefined => entriesOf(
 const JUST_NOW = 2_000;
 
 function timeOf(report: Report, entry: Headers | undefined, entries: readonly Headers[]): Date | undefined {
-  // An entry keeps the time of its first death, so it does not say when a repeated one happened.
+  // The broker does not update an entry's time when the message dies there again, so we only trust an entry with a count of 1.
   const recorded = [entry, entries[0]].find((one) => one && Number(textOf(one.count) ?? 1) <= 1);
   const time = report.time ?? Date.parse(textOf(recorded?.time) ?? '');
   return time > 0 && time < Date.now() - JUST_NOW ? new Date(time) : undefined;
@@ -99,7 +102,7 @@ function describe({ reason, queue }: Record<string, unknown>, virtualHost: strin
   return `it was dead-lettered in ${where}`;
 }
 
-/** Whether the broker has brought the message here by its last death. Undefined if we cannot tell. */
+/** Whether the death in this `x-death` entry leads to the queue from which we have read the message. Undefined if we cannot tell. */
 function leadsHere({ queue: name }: Headers, { queue: here }: FailedMessage, survey: Survey | undefined) {
   const queue = survey?.queues.get(String(name));
   if (!survey || !queue?.deadLettering) return undefined;
@@ -119,7 +122,10 @@ function isDelay(entry: Headers, message: FailedMessage, survey: Survey | undefi
   return route.some((next) => isServed(survey.queues.get(next)) || survey.queues.get(next)?.deadLettering);
 }
 
-/** Services copy `x-death` when they publish a message again, so that header alone does not show that the broker has dead-lettered it here. */
+/**
+ * Whether the service has parked the message. The header `x-death` does not rule that out, because services copy it when they publish a
+ * message again.
+ */
 function wasParked(message: FailedMessage, latest: Headers | undefined, { errorHeader = '', survey }: DeathOptions) {
   if (!latest || asksForRetry(message.headers)) return true;
   const hasError = () => errorHeader in message.headers || handmadeReportOf(message, true).error !== undefined;
@@ -127,7 +133,10 @@ function wasParked(message: FailedMessage, latest: Headers | undefined, { errorH
   return isDelay(latest, message, survey) || (hasError() && leadsHere(latest, message, survey) !== true);
 }
 
-/** A message that has expired or overflowed on its way here can carry an error from its publisher, or from an earlier attempt. */
+/**
+ * Whether the message expired or overflowed before its service read it. Any error in it then comes from its publisher, or from an earlier
+ * attempt.
+ */
 function hasDiedUnread(
   report: Report,
   latest: Headers | undefined,
@@ -187,7 +196,7 @@ export function deathOf(message: FailedMessage, options: DeathOptions = {}): Dea
   };
 }
 
-/** How the message had reached the queue of an `x-death` entry. */
+/** Returns the route by which the message had reached the queue of an `x-death` entry. */
 function addressIn(entry: Headers): Omit<Route, 'queue'> & { queue: string | undefined } {
   const [routingKey, ...cc] = textsOf(entry['routing-keys']);
   return { queue: textOf(entry.queue), exchange: textOf(entry.exchange), routingKey, cc };

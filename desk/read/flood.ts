@@ -7,7 +7,7 @@ import { describeHazard, hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { inTime, shareReading } from '../../runtime/abort.ts';
 import type { HazardMonitor } from '../../rabbitmq/foreign/hazard-monitor.ts';
 
-/** How long we reuse a count, in milliseconds. A slow one lasts for `SLOWDOWN` times its duration. */
+/** How long we reuse a count, in milliseconds. Within these bounds, we wait `SLOWDOWN` times as long as the count took. */
 const INTERVAL = { shortest: 1_000, longest: 30_000 };
 const SLOWDOWN = 20;
 /** How long a reader waits for the first count, in milliseconds. */
@@ -20,8 +20,8 @@ const FLOODED = hazard(
 );
 
 /**
- * Returns a function that adds the limit to the obstacles of a source's hazard monitor. All queues of a kind share one count, which is only
- * refreshed when a reader looks at its queue. A pattern does that only for a queue with letters.
+ * Returns a function that adds the limit to the obstacles of a source's hazard monitor. All queues of a kind share one count. We only
+ * refresh it when a reader inspects its queue, and the reader of a pattern only inspects queues that have letters.
  */
 export function createFloodLimit(kind: AnyKind, { pool, logger }: Pick<DeskContext, 'pool' | 'logger'>) {
   let floods = new Map<string, number>();
@@ -31,7 +31,7 @@ export function createFloodLimit(kind: AnyKind, { pool, logger }: Pick<DeskConte
       logger.debug({ err }, 'could not count the letters that we hold');
       return floods;
     });
-    // A pattern logs the obstacles of its queues itself.
+    // The reader of a pattern logs the obstacles of its queues itself.
     if (!kind.reads?.queue.patterns)
       for (const source of found.keys()) if (!floods.has(source)) logger.warn({ source }, describeHazard(FLOODED));
     floods = found;

@@ -16,10 +16,10 @@ export interface Inference {
   candidates: string[];
 }
 
-/** The queues that the letter's recorded route leads to today. Undefined if we cannot tell. */
+/** Lists the queues that the letter's recorded route leads to today. Returns undefined if we cannot tell. */
 export function reachedBy({ exchange, routingKey, cc }: Address, message: FailedMessage, survey: Survey | undefined) {
   if (!survey || exchange === undefined || routingKey === undefined) return undefined;
-  // We have chosen the route of a letter that came through our own exchange.
+  // A route through our own exchange comes from an earlier send, so it is not evidence.
   if (isRedriveExchange(exchange) || (exchange !== '' && !survey.exchanges.has(exchange))) return undefined;
   const route = routeOf(survey, exchange, { keys: [routingKey, ...(cc ?? [])], headers: message.headers });
   return route === 'unknown' ? undefined : route.filter((name) => name !== message.queue);
@@ -35,7 +35,10 @@ export function routeAfterDelay(
   return { exchange, ...(fixedKey === undefined ? { routingKey, cc } : { routingKey: fixedKey }) };
 }
 
-/** Many services park a message with its original routing key. Returns the queues that are bound with it beside `queue`, if any. */
+/**
+ * Many services park a message with its original routing key. This lists the queues that are bound with that key to the exchanges of
+ * `queue`, or returns undefined if there are none.
+ */
 export function boundByKey(
   { exchange, routingKey, queue: readFrom }: FailedMessage,
   queue: string,
@@ -46,12 +49,15 @@ export function boundByKey(
   const matching = [...sources]
     .flatMap((name) => survey?.exchanges.get(name) ?? [])
     .flatMap(({ type, bindings }) => bindings.filter((one) => type === 'fanout' || matchesTopic(one, routingKey)))
-    // A queue that gets everything says nothing about a key.
+    // We ignore other queues that are bound with `#`, because they match any key.
     .filter(({ destination, key }) => destination === queue || (key !== '#' && destination !== readFrom));
   return matching.length > 0 ? matching.map(({ destination }) => destination) : undefined;
 }
 
-/** Lists the queues that dead-letter to the letter's queue. If some of them would send it the same way as its service has, only those count. */
+/**
+ * Lists the queues that dead-letter to the queue from which we have read the letter. If some of them use the letter's exchange and routing
+ * key for that, it lists only those.
+ */
 function feedersFor({ queue: here, exchange, routingKey }: FailedMessage, survey: Survey): string[] {
   const feeders = feedersOf(survey, here).filter(([{ name }]) => name !== here && !isDelayQueue(name));
   const alike = feeders.filter(([{ deadLettering }, { keys = [] }]) => {
@@ -61,7 +67,7 @@ function feedersFor({ queue: here, exchange, routingKey }: FailedMessage, survey
   return [...new Set((alike.length > 0 ? alike : feeders).map(([{ name }]) => name))];
 }
 
-/** As in `billing.dlq` and `errors.billing`. Anyone can choose such a name, so it only suggests a queue. */
+/** Finds the queue `billing` for a name such as `billing.dlq` or `errors.billing`. A name proves nothing, so we only suggest that queue. */
 const namesakesOf = (deadLetterQueue: string, survey: Survey): string[] =>
   [deadLetterQueue.replace(/[._-][a-z]+$/i, ''), deadLetterQueue.replace(/^[a-z]+[._-]/i, '')].filter(
     (name) => name !== deadLetterQueue && survey.queues.has(name),

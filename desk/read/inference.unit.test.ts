@@ -28,7 +28,7 @@ test.each<[string, Described, string | undefined, string | undefined, string[]]>
   ['it has no route, and one feeder', shopWith({ audit: FEEDER }), undefined, 'audit', ['audit']],
   ['it has two feeders', shopWith({ billing: FEEDER, audit: FEEDER }), undefined, undefined, ['billing', 'audit']],
   ['nothing is known', SHOP, undefined, undefined, []],
-])('the queue of a letter if %s', (_, described, routingKey, queue, candidates) => {
+])('infers the queue of a letter or its candidates if %s', (_, described, routingKey, queue, candidates) => {
   const route = { exchange: routingKey && 'shop', routingKey };
   expect(inferQueue(parked(), route, surveyLike(described))).toEqual({ queue, candidates });
 });

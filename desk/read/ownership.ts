@@ -1,4 +1,5 @@
-// Before a consumer reads dead-letter queues, it makes sure that its letters belong to this virtual host, and that it owns the queues.
+// Before a consumer reads dead-letter queues, it checks that the kind's letters belong to this virtual host, and that no other desk owns
+// the queues.
 import type { DeskContext } from '../context.ts';
 import { IN_USE_FOR, leaveOrigin, touchOrigin, type VirtualHost } from '../store/origins.ts';
 import { noteOwnReading, readSeenQueues } from '../store/seen-queues.ts';
@@ -21,7 +22,7 @@ import type { Steps } from '../../rabbitmq/foreign/steps.ts';
 /** How often to renew what we have stored, and how long a shutdown waits for the database, in milliseconds. */
 const RENEW_INTERVAL = Math.min(IN_USE_FOR, OWN_READING_LASTS) / 3;
 const LEAVE_TIMEOUT = 1_000;
-/** How soon to ask again after a refusal, and to repeat a claim that the surveys lack, in milliseconds. */
+/** How soon to check the virtual host again after a refusal, and to repeat a claim that the surveys do not show, in milliseconds. */
 const REFUSAL_INTERVAL = 2_000;
 const RECLAIM_INTERVAL = 60_000;
 
@@ -90,7 +91,7 @@ export function createOwnership(read: ReadQueue, { configuration, pool, logger, 
       else steps.succeeds('looking for other desks');
       return !twin;
     },
-    /** The ID to store in each letter. */
+    /** Returns the ID of the virtual host, which we store with each letter. */
     virtualHost: () => settled?.host.id,
 
     /**
@@ -121,7 +122,10 @@ export function createOwnership(read: ReadQueue, { configuration, pool, logger, 
       return added.length > 0;
     },
 
-    /** Call this before subscribing to a queue, or after polling it in vain, so that none of our consumers takes us for another program. */
+    /**
+     * Records that we read the queue, so that our other consumers don't mistake us for another program. Call this before subscribing, and
+     * after a poll that found the queue empty.
+     */
     async announce(name: string): Promise<void> {
       const at = performance.now();
       if (at - (announcedAt.get(name) ?? -Infinity) < RENEW_INTERVAL) return;

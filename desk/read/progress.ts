@@ -1,5 +1,5 @@
-// Notices when the database has gone back in time. A reader remembers its last checkpoint, which exposes a loss while it runs, and copies
-// it into a mark in the broker, which exposes a loss to its successors.
+// Notices when the database has lost commits, as after a restore. A reader commits a checkpoint with each batch, and compares it with the
+// one in its memory. It also copies the checkpoint into a mark in the broker, so that the next reader notices a loss, too.
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { verifyCheckpoints, writeCheckpoint } from '../../db/destination/recovery/checkpoints.ts';
@@ -22,7 +22,10 @@ export function sendersOf(owner: object): Set<string> {
   return senders;
 }
 
-/** `marker` is null if we may not change it. Without a survey, we could neither read marks nor remove those of earlier readers. */
+/**
+ * Marks are bindings of the exchange `marker`, which is null if we may not change it. We also write none without a survey, because we could
+ * neither read them nor remove old ones.
+ */
 export interface MarkingPlace {
   connection: BrokerConnection;
   marker: string | null;
@@ -54,7 +57,7 @@ export function createProgressKeeper(pool: Pool, logger: Logger) {
       remember();
     },
 
-    /** Reports a loss, and brings our mark up to date. It does nothing if neither is due, unless it `isLast`. */
+    /** Reports a loss, and updates our mark. Both have a minimum interval, but with `isLast`, the mark is updated at once. */
     async compare({ connection, marker, survey }: MarkingPlace, isLast = false): Promise<void> {
       const [now, current] = [performance.now(), own];
       const isBehind = current.at > (marked?.at ?? 0) && (isLast || now - markedAt >= MARK_INTERVAL);
@@ -72,7 +75,7 @@ export function createProgressKeeper(pool: Pool, logger: Logger) {
       await verifyCheckpoints(pool, current.at > 0 ? [current, ...others] : others, logger);
       [verified, verifiedAt] = [survey, now];
 
-      // A database that lacks an older checkpoint also lacks ours, so our mark can stand for those that we have just verified.
+      // A database that loses an older checkpoint also loses ours, so our mark can replace the older marks that we have just verified.
       const adopted = olderThan(current, others);
       if (!isMarking || adopted.length === 0) return;
       own = withQueuesOf(own, adopted);

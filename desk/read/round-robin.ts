@@ -1,12 +1,13 @@
-// Chooses which of many queues to ask for letters, so that the cost of asking does not grow with their number.
+// Chooses which queues of a pattern to count in each round. A round counts a limited number, so its cost does not grow with the number of
+// queues.
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
 import type { StallMonitor } from '../../rabbitmq/foreign/stalls.ts';
 
-/** A round asks this many quiet queues, and as many that have had letters in the last `LATELY` milliseconds. */
+/** A round counts up to this many quiet queues, and as many busy ones, which have had letters in the last `LATELY` milliseconds. */
 const PER_ROUND = 25;
 const LATELY = 900_000;
-/** How long we leave a queue out after a visit or a question has had no result, in milliseconds. */
+/** How long we skip a queue after we could not count it, or could not take a letter from it, in milliseconds. */
 const REST = 2_000;
 
 export function createRoundRobin(stalls: StallMonitor) {
@@ -34,7 +35,7 @@ export function createRoundRobin(stalls: StallMonitor) {
 
   return {
     rest,
-    /** Returns true if the queues have changed. */
+    /** Replaces the list of queues. Returns true if it has changed. */
     set(names: readonly string[]): boolean {
       const [before, wanted] = [queues, new Set(names)];
       stalls.keepOnly(wanted);
@@ -42,9 +43,9 @@ export function createRoundRobin(stalls: StallMonitor) {
       queues = new Map([...added, ...[...before].filter(([name]) => wanted.has(name))]);
       return added.length > 0 || queues.size !== before.size;
     },
-    /** Leaves a queue out until `set` has it again. */
+    /** Skips a queue until `set` lists it again. */
     remove: (name: string) => void queues.delete(name),
-    /** Counts this round's queues. Resolves with those that have a consumer, and with those of the others that have letters. */
+    /** Counts this round's queues. `consumed` lists those with a consumer, and `filled` the others that have letters. */
     async ask(connection: BrokerConnection, survey: Survey | undefined) {
       const { counts, refusals } = await stalls.count(connection, next());
       const [filled, consumed]: [string[], string[]] = [[], []];
@@ -54,7 +55,7 @@ export function createRoundRobin(stalls: StallMonitor) {
         asked(name, ready > 0);
       }
       for (const [name, code] of refusals) {
-        // If our user may not count the queue, the statistics have to do.
+        // If our user may not count the queue, we rely on the statistics.
         if (code === 403 && survey?.queues.get(name)?.statistics?.ready) filled.push(name);
         asked(name, false);
         rest(name);

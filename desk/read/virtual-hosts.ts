@@ -1,4 +1,5 @@
-// Reads the dead-letter queues of all virtual hosts that a kind selects. Each has its own connection and its own problems, so it stops no other.
+// Reads the dead-letter queues of all virtual hosts that a kind selects. Each virtual host has its own reader and connection, so a failure
+// in one does not stop the others.
 import type { DeskContext } from '../context.ts';
 import { learnVirtualHosts } from '../store/origins.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
@@ -22,12 +23,15 @@ import { needsManagement } from '../plan/matches.ts';
 import { kindIn, kindsOfOtherHosts, readQueueOf } from '../../rabbitmq/foreign/queue.ts';
 import { connectTo } from '../../rabbitmq/foreign/reader.ts';
 
-/** How often to list the virtual hosts, and how often a kind without `virtualHosts` looks for letters of others, in milliseconds. */
+/**
+ * How often to list the virtual hosts, in milliseconds. A kind without `virtualHosts` may have letters from others under an earlier config,
+ * and checks for those less often.
+ */
 const LIST_INTERVAL = 5_000;
 const LEARN_INTERVAL = 30_000;
-/** The broker logs each refusal, so our pauses after one double up to this many milliseconds. */
+/** The broker logs each refused connection, so we double the pause after each refusal, up to this many milliseconds. */
 const LONGEST_PAUSE = 300_000;
-/** The pause between the starts of two readers, in milliseconds. Each begins with a survey. */
+/** The pause between the starts of two readers, in milliseconds. It spreads out their first surveys. */
 const STAGGER = 50;
 
 interface Reader {
@@ -35,7 +39,10 @@ interface Reader {
   ended: Promise<void>;
 }
 
-/** `onProblem` gets what keeps us from listing the virtual hosts. `onFailing` gets the source of each one, and whether it has a problem. */
+/**
+ * `onProblem` gets the reason why we cannot list the virtual hosts. `onFailing` gets the source of each virtual host, and whether its
+ * reader has a problem.
+ */
 export async function consumeVirtualHosts(
   base: TalliedQueue,
   context: DeskContext,
@@ -51,7 +58,7 @@ export async function consumeVirtualHosts(
   const readers = new Map<string, Reader>();
   /** When each virtual host first refused us, and when to try it again. */
   const refusals = new Map<string, { since: number; nextAt: number }>();
-  /** The patterns that we still have to compare with a list, in order to warn once. */
+  /** We warn about patterns that match no virtual host, but only after the first listing. */
   let unchecked = patterns ?? [];
 
   /** A virtual host that we have never entered may be closed to us on purpose, so its refusal is not a problem of the consumer. */

@@ -55,7 +55,7 @@ describe('CloudEvents', () => {
       expect(payload).toMatchObject({ data: { text: '<a/>' } });
   });
 
-  test('an event without an ID is not taken for another one', () => {
+  test('an event without an ID is not treated as a duplicate of another one', () => {
     const { key, payload } = receive(kind, { ...attributes, id: undefined, data }, structured);
     expect({ key, payload }).toEqual({
       key: undefined,
@@ -108,7 +108,7 @@ describe('keys', () => {
   });
 });
 
-test('on ignores other types, but not a message without a type', () => {
+test('the option "on" ignores other types, but not a message without a type', () => {
   const on = { 'invoice.sent': handle };
   const kind = defineKind({ name: 'billing', from: { queue: 'q' }, on });
   expect(defineConfig({ kinds: [kind] }).warnings).toEqual([]);
@@ -178,7 +178,7 @@ describe('mistakes', () => {
     expect(() => kindWith(from)).toThrow(message);
   });
 
-  test('two kinds cannot read one queue, or have one name in the books', () => {
+  test('two kinds cannot read one queue, or share a source name in the balance', () => {
     const beside = (from: object) => () => defineConfig({ kinds: [kindWith({ queue: 'q' }), kindWith(from, 'other')] });
     expect(beside({ queue: 'q', source: 'other' })).toThrow('both read the queue q');
     expect(beside({ queue: 'q', url: 'amqp://elsewhere' })).toThrow('give one of them the option source');

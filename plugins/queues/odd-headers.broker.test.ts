@@ -17,7 +17,7 @@ function send(channel: ConfirmChannel, routingKey: string, headers: Entry[], bod
 
 for (const { title, broker } of eachBroker()) {
   describe.skipIf(broker === undefined)(`${title}, unusual headers`, () => {
-    test('stop no reader, import or dry run, and the desk shows their values', async () => {
+    test('a reader, an import and a dry run accept them, and the desk shows their values', async () => {
       const handled: unknown[] = [];
       const handle = (data: unknown) => void handled.push(data);
       const system = await systemFor(broker, {

@@ -35,7 +35,7 @@ export const queuesPart: WebPart = {
   },
 };
 
-/** Each queue that the patterns take gets a report. The patterns themselves get one only if the survey fails. */
+/** Reports on each queue that the patterns take. If the survey fails, it adds one report for the patterns themselves. */
 const inspectorOfMatches =
   (kinds: Kinds, kind: AnyKind): QueueInspector =>
   async (env, pool) =>

@@ -103,7 +103,7 @@ function openBody(
 
   const body = isDeclared ? parse(bytes) : readerOf(bytes)(delivery);
   if (!isDeclared && !looksLikeEvent(body.data)) return { read: () => body };
-  // The data is written anew, and the desk shows its numbers as they were.
+  // We serialize the data again, and must keep its numbers as they were written, because the desk shows them.
   if ('json' in body) withSpellings(body.data, body.json);
   const { data, data_base64: base64, ...attributes } = fieldsOf(body.data);
   if (typeof base64 === 'string') return { attributes, read: readerOf(Buffer.from(base64, 'base64')) };

@@ -13,20 +13,20 @@ import { type Inspection, inspectQueue, type Probe, probeQueue, unlessRefused, u
 import type { ReadQueue } from './queue.ts';
 import { isLastDelivery } from './reader.ts';
 
-/** A stream can never be read, so it keeps a consumer from starting. */
+/** We cannot read a stream, so this error keeps a consumer from starting. */
 export class StreamError extends ConfigurationError {}
 
-/** After this many failures in a row, a reader rests. */
+/** After this many failures in a row, a reader backs off. */
 const MAX_FAILURES = 3;
-/** The first rest, in milliseconds. Each further one is twice as long. */
+/** The first backoff, in milliseconds. Each further one is twice as long. */
 const FIRST_REST = 60_000;
 const LONGEST_REST = 3_600_000;
 /** After a failure, the survey must be younger than this many milliseconds, because the queue may have been replaced. */
 const FRESH = 1_000;
 
 /**
- * How long a reader rests after its connection has failed this often at the same message, in milliseconds. Each failure counts toward the
- * delivery limit, so it stops for good before the broker would drop that message.
+ * Returns how long a reader backs off after its connection has failed this often at the same message, in milliseconds. Each failure counts
+ * toward the delivery limit, so the reader stops for good before the broker would drop that message.
  */
 export function restAfter(failures: number, deliveryLimit: number | undefined): number {
   if (failures < MAX_FAILURES) return 0;
@@ -36,11 +36,17 @@ export function restAfter(failures: number, deliveryLimit: number | undefined): 
 
 export interface Outlook extends Inspection {
   obstacle: Hazard | undefined;
-  /** Whether to take redelivered messages one at a time, so that one which fails costs its neighbors no deliveries. */
+  /**
+   * Whether to take redelivered messages one at a time. If one of them breaks the connection, the delivery counts of the others then stay
+   * the same.
+   */
   startsNarrow: boolean;
 }
 
-/** The plan has already compared the queues of a pattern with each other, so only a named queue needs `readersIn`. */
+/**
+ * `readersIn` describes the queue's other readers. Only a named queue needs it, because the plan has already compared the queues of a
+ * pattern.
+ */
 export function createHazardMonitor(
   read: ReadQueue,
   surveyor: Surveyor,
@@ -96,9 +102,9 @@ export function createHazardMonitor(
     }
   }
 
-  /** Rejects with the broker's error, or with a `StreamError`. `reader` says how we are reading the queue, if we are. */
+  /** Inspects the queue. `reader` is set while we are reading it. Rejects with the broker's error, or with a `StreamError`. */
   async function look(connection: BrokerConnection, reader?: Pick<Outlook, 'polls'>): Promise<Outlook> {
-    // A queue that does not exist needs no survey.
+    // This fails early if the queue does not exist, which saves a survey.
     if (inspected !== connection) await readQueue(connection, queue.name).catch(unlessRefused);
     const view = await viewFor(connection);
     const use = { ...useBy(read, readersIn?.(view)), seen, isSubscribed: reader?.polls === false };
@@ -150,12 +156,13 @@ export function createHazardMonitor(
           const mustLook = learnsFrom(batch.messages(), way.deliveryLimit);
           if (mustLook && (await look(connection, way)).obstacle?.verdict === 'refuse') break;
           await store(batch);
-          // Redeliveries prove nothing, because the message that fails may have returned behind them.
+          // Only a first delivery resets the failures, because the message that breaks the connection may be waiting behind the redelivered
+          // ones.
           if (batch.messages().some(({ fields }) => !fields.redelivered)) failure = undefined;
         }
       } catch (error) {
         const cause = connection.lastError() ?? error;
-        // A refusal by the broker, or a failure at an empty queue, is not that of a message.
+        // We don't blame a message for a refusal by the broker, or for a failure while the queue is empty.
         const count = ready === 0 ? 1 : (failure?.count ?? 0) + 1;
         if (![403, 404, 405].includes(replyCodeOf(cause) ?? 0))
           failure = { count, at: performance.now(), reason: reasonOf(cause), deepest: 0 };

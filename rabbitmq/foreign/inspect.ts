@@ -1,4 +1,5 @@
-// Looks at another program's queue before we read it. Readers, imports, `doctor` and the web process all use this, so they agree.
+// Inspects another program's queue before we read it. Readers, imports, `doctor` and the web process all use this, so they report the same
+// hazards.
 import pLimit, { type LimitFunction } from 'p-limit';
 import { needsSendOrder } from '../../messages/message-kind.ts';
 import { readConfirmed } from '../confirmed-counts.ts';
@@ -27,11 +28,11 @@ export function managementOfQueue({ url, virtualHost }: Place, rabbitmq: BrokerS
   return virtualHost === undefined ? management : { ...management, vhost: encodeURIComponent(virtualHost) };
 }
 
-/** With more virtual hosts than this, we look at each idle one less often, so that the load on the broker stays the same. */
+/** With more virtual hosts than this, we check each idle one less often, so that the load on the broker stays the same. */
 const HOSTS_AT_FULL_PACE = 10;
 const SURVEYS_AT_ONCE = 4;
 
-/** Returns the factor by which the pauses between two looks grow. */
+/** Returns the factor by which the pause between two checks of a virtual host grows. */
 export const slowdownFor = (virtualHosts: number): number => Math.max(1, virtualHosts / HOSTS_AT_FULL_PACE);
 
 const surveysByOwner = new WeakMap<object, { surveyors: Map<string, Surveyor>; inTurn: LimitFunction }>();
@@ -45,7 +46,8 @@ export function surveyorOf(owner: object, queue: Place, rabbitmq: BrokerSettings
   surveysByOwner.set(owner, surveys);
   const { surveyors, inTurn } = surveys;
   const key = JSON.stringify([queue.url, queue.virtualHost]);
-  // A broker that hangs must not delay the surveys of another, so only further virtual hosts take turns.
+  // Only the surveys of further virtual hosts share a limit. Those of a URL may go to different brokers, and one that hangs must not delay
+  // the others.
   const pace = { slowdown: () => slowdownFor(surveyors.size), ...(queue.virtualHost !== undefined && { inTurn }) };
   const surveyor = surveyors.get(key) ?? createSurveyor(managementOfQueue(queue, rabbitmq), pace);
   surveyors.set(key, surveyor);
@@ -83,11 +85,12 @@ async function probeQueueType(connection: BrokerConnection, name: string): Promi
 
 export type Probe = Pick<Reading, 'type' | 'isAutoDelete'>;
 
-/** Finds out what it can without the management API. */
+/** Finds the queue's type and its auto-delete flag over AMQP, for a broker without the management API. */
 export async function probeQueue(connection: BrokerConnection, name: string): Promise<Probe> {
   const type = await probeQueueType(connection, name);
   if (type !== 'classic') return { type };
-  // An invalid declaration changes nothing. Its error names the first difference, and the flags come before the arguments.
+  // We declare the queue with an invalid argument, which changes nothing. The broker's error names the first difference, and it compares
+  // the flags before the arguments.
   const refusal = await onChannel(connection, (channel) =>
     channel.assertQueue(name, { durable: true, autoDelete: false, arguments: { 'x-message-ttl': 'invalid' } }),
   ).then(() => '', String);
@@ -120,7 +123,10 @@ export interface Inspection extends Way {
   hazards: Hazard[];
 }
 
-/** Changes nothing. Rejects with the broker's error, whose code is 404 if the queue does not exist. */
+/**
+ * Counts the queue, and finds the hazards of reading it. Changes nothing. Rejects with the broker's error, whose code is 404 if the queue
+ * does not exist.
+ */
 export async function inspectQueue(
   connection: BrokerConnection,
   { name: given, binding }: ForeignQueue,

@@ -27,13 +27,13 @@ export interface ForeignQueue {
   name: Name;
   /** The broker URL, or undefined to use `RABBITMQ_URL`. Empty if the option was given without a value, which only fails in processes that connect. */
   url: string | undefined;
-  /** Set if this stands for the dead-letter queues whose names match. `*` matches any text. */
+  /** Set if the kind reads all dead-letter queues whose names match, instead of one queue. `*` matches any text. */
   patterns?: readonly string[];
   /** Set if the patterns apply to all virtual hosts of the broker whose names match these patterns. */
   virtualHosts?: readonly string[];
   /** Replaces the virtual host of the URL. */
   virtualHost?: string | undefined;
-  /** Set by `readQueueOf` if the config has `broker: false`, so that the health check of a connection has no queue to use. */
+  /** Set by `readQueueOf` if the config has `broker: false`. The health check of a connection then has no queue of ours to use. */
   isBrokerless?: boolean;
   /** Set if we own the queue and bind it to another program's exchange. */
   binding?: { exchange: string; routingKeys: readonly string[] };
@@ -56,7 +56,10 @@ declare module '../../messages/message-kind.ts' {
 type KindReading = QueueReading & { kind: AnyKind };
 
 export type ReadQueue = KindReading & {
-  /** Returns the kind that would read a queue in the same virtual host. A name goes before a pattern, and otherwise the first kind wins. */
+  /**
+   * Returns the kind that would read a queue in the same virtual host. A kind that names the queue wins over a pattern, and otherwise the
+   * first kind wins.
+   */
   readerOf: (name: string) => AnyKind | undefined;
   retriesOf: RetriesOf;
   /** The kinds with the same `url` and virtual host, including this one. */
@@ -80,20 +83,23 @@ export const queuesOf = (kinds: Kinds, purpose?: Purpose): KindReading[] =>
     .filter((kind) => kind.virtualHost === undefined && (purpose === undefined || purposeOf(kind) === purpose))
     .flatMap(readingOf);
 
-/** Lists the kinds for this one's other virtual hosts that this process has learned of. */
+/** Lists the kinds that hold this kind's letters from other virtual hosts, as far as this process has learned of them. */
 export const kindsOfOtherHosts = (kinds: Kinds, { name }: AnyKind): AnyKind[] =>
   [...kinds.values()].filter(
     (kind) => kind.virtualHost !== undefined && kind.name === kindNameIn(name, kind.virtualHost),
   );
 
-/** Returns the kind that holds the letters of `base` in a virtual host. Once that has a separate kind, it keeps it, even if the URL changes. */
+/**
+ * Returns the kind that holds the letters of `base` in a virtual host. A virtual host that has a separate kind keeps it, even if it later
+ * becomes that of the URL.
+ */
 export function kindIn(kinds: Kinds, base: AnyKind, virtualHost: string, rabbitmq: Pick<OwnBroker, 'url'>): AnyKind {
   const name = kindNameIn(base.name, virtualHost);
   const isOfUrl = base.reads && virtualHostNameOf(base.reads.queue, rabbitmq) === virtualHost;
   return isOfUrl && !kinds.has(name) ? base : (kinds.get(name) ?? base);
 }
 
-/** Describes the queue of a kind in relation to the others. Throws a `TypeError` if the kind reads none. */
+/** Describes a kind's queue, and how it relates to the queues of the other kinds. Throws a `TypeError` if the kind reads no queue. */
 export function readQueueOf(kinds: Kinds, kind: AnyKind, rabbitmq: Pick<OwnBroker, 'url'>): ReadQueue {
   const [own] = readingOf(kind);
   if (!own) throw new TypeError(`kind "${kind.name}" reads no queue`);
@@ -130,7 +136,7 @@ export function readQueueOf(kinds: Kinds, kind: AnyKind, rabbitmq: Pick<OwnBroke
   return { ...own, queue: { ...own.queue, isBrokerless: !hasBroker(kinds) }, readerOf, retriesOf, beside, isSelected };
 }
 
-/** Returns the queue from which a letter came, or else the one in which its kind would see it die again. */
+/** Returns the dead-letter queue in which we would see a letter die again. For a pattern, that is the queue from which we have read it. */
 export const deadLetterQueueOf = (queue: ForeignQueue, rabbitmq: { prefix: string }, readFrom = ''): string =>
   queue.patterns ? readFrom : realName(rabbitmq, queue.name);
 

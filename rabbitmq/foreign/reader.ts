@@ -27,18 +27,18 @@ export async function connectTo(queue: ForeignQueue, rabbitmq: BrokerAccess, nam
 export interface InletOptions {
   batchSize: number;
   batchWait: number;
-  /** See `Way`. */
+  /** Whether to read with `basic.get` instead of subscribing. See `Way`. */
   polls?: boolean;
   deliveryLimit?: number | undefined;
   /** The queue's last counts. Undefined if the broker refuses to count it for us. */
   counts?: object | undefined;
-  /** Take one message at a time until one arrives that is not a redelivery. */
+  /** If set, we take one message at a time, until one arrives that is not a redelivery. */
   startsNarrow?: boolean;
   /** Set for a queue's sole reader. On abort, it requeues the deliveries that it has not yielded, which preserves their order. */
   keepsOrder?: boolean;
   tally?: Tally;
   onOpen?: () => void;
-  /** Called when a poll takes the queue's last message, or finds none, in which case it `wasInVain`. */
+  /** Called when a poll takes the queue's last message, or finds none. `wasInVain` is true in the second case. */
   onEmpty?: (wasInVain: boolean) => void;
 }
 

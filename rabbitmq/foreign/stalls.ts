@@ -1,5 +1,5 @@
-// Notices a reader that makes no progress while its queue has messages, for any reason. It only watches a reader that wants messages,
-// so a paused or full lane, a hazard, and another instance's turn at an ordered queue never count.
+// Notices a reader that makes no progress while its queue has messages. We only watch a reader while it wants messages, so it does not
+// count as stalled while it waits for its lane, for a hazard to end, or for its turn at an ordered queue.
 import { type BrokerConnection, BrokerUnavailableError, replyCodeOf } from '../connection.ts';
 import { countQueues } from '../count-queues.ts';
 import { describeHazard } from '../hazards/hazard.ts';
@@ -14,13 +14,16 @@ import type { HazardMonitor } from './hazard-monitor.ts';
 const LIMIT = 30_000;
 /** We divide the limit among this many checks. Unlike a single timer, they do not all expire while our process is suspended. */
 const CHECKS = 5;
-/** After this many checks, we ask a read to end. A healthy one does, and the queue's counts then show whether it has another consumer. */
+/**
+ * After this many checks, we ask a read to end. If it does, the connection is healthy, and the queue's counts show whether another consumer
+ * gets the messages.
+ */
 const CHECKS_TO_INTERRUPT = 3;
 /** A large message is still arriving if the connection receives this many bytes between two checks. Heartbeats and counts need far fewer. */
 const MOVING_BYTES = 16_384;
-/** How many reads in a row must end without a message. Another instance may have won the race for a single one. */
+/** A reader is stalled if this many reads in a row end without a message. A single one may have lost a race with another instance. */
 const EMPTY_READS = 3;
-/** A pattern skips a stalled queue for twice as long after each reconnect, up to this multiple of the limit. */
+/** The reader of a pattern skips a stalled queue for twice as long after each reconnect, up to this multiple of the limit. */
 const LONGEST_SKIP = 120;
 
 interface Options {
@@ -54,7 +57,7 @@ export function createStallMonitor(
   const emptyReads = new Map<string, { count: number; firstAt: number; lastAt: number }>();
   const report = () => onProblem(stalled, [...stalled.values()].map(({ problem }) => problem).join('; ') || undefined);
 
-  /** Whether a pattern should leave the queue out for now, so that the others get their turn. */
+  /** Whether the reader of a pattern should skip the queue for now, so that the others get their turn. */
   const skips = (queue: string): boolean => performance.now() < (stalled.get(queue)?.skipUntil ?? 0);
 
   function stalls(queue: string, why: string) {
@@ -93,7 +96,10 @@ export function createStallMonitor(
       isRefusal(error) ? { ready: 0, consumers: 0 } : undefined,
     );
 
-  /** Awaits `work`. If it stalls, this drops the connection and rejects, even if `work` never settles. At shutdown, two checks are enough. */
+  /**
+   * Awaits `work`. If it stalls, this drops the connection and rejects, even if `work` never settles. During a shutdown, it gives up after
+   * two checks.
+   */
   function guard<T>(connection: BrokerConnection, queue: string, work: Promise<T>, wait: Wait = {}): Promise<T> {
     let failed = 0;
     let received = connection.bytesReceived();
@@ -154,18 +160,19 @@ export function createStallMonitor(
     let hasFailed = false;
 
     const look: HazardMonitor['look'] = async (connection, reader) => {
-      // This look runs beside a read, which is guarded.
+      // An inspection during a read needs no guard, because the read has one.
       if (reader) return hazardMonitor.look(connection, reader);
       const outlook = await guard(connection, queue, hazardMonitor.look(connection), { mayIdle: true });
       const { obstacle, counts } = outlook;
-      // A refusal right after a failed read is the rest that follows several failures. Other obstacles protect another program.
+      // If the monitor refuses right after a failed read, it is backing off, which counts as a stall. Other obstacles protect another
+      // program, and don't count.
       hasFailed &&= obstacle?.verdict === 'refuse' && counts?.ready !== 0;
       if (obstacle && hasFailed && isPattern) stalls(queue, describeHazard(obstacle));
       else if (obstacle || counts?.ready === 0) recovers(queue);
       return outlook;
     };
 
-    /** `interrupt` ends the batches. */
+    /** We call `interrupt` to ask the source of the batches to end. */
     async function read<Batch extends Parameters<Parameters<HazardMonitor['read']>[3]>[0]>(
       connection: BrokerConnection,
       way: Parameters<HazardMonitor['read']>[1],
@@ -215,7 +222,7 @@ export function createStallMonitor(
       let timer = setDeadline(check, interval);
       await storing.finally(() => clearTimeout(timer));
     },
-    /** Counts queues for a pattern, and rejects if that stalls. It leaves out those that the pattern skips. */
+    /** Counts the queues of a pattern, except the skipped ones. Rejects if that stalls. */
     count: (connection: BrokerConnection, queues: readonly string[]) =>
       countQueues(
         connection,

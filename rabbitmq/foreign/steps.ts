@@ -1,4 +1,4 @@
-// Keeps track of what fails while we read another program's queue, and retries it.
+// Tracks which steps of reading another program's queue are failing, and retries them.
 import type { Batch } from '../../messages/inlet.ts';
 import { unlessAborted } from '../../runtime/abort.ts';
 import { reasonOf } from '../../runtime/errors.ts';

@@ -1,4 +1,5 @@
-// Counts what a reader has stored and what it still holds. A count of the queue shows neither.
+// Counts the deliveries that a reader has stored, and those that it still holds. The queue's depth includes neither, but the watermark
+// needs both.
 import type { ReadQueue } from './queue.ts';
 
 export interface Tally {
@@ -10,7 +11,7 @@ export interface Tally {
 
 export const HOLDS_NOTHING = (): number => 0;
 
-/** Has a tally for each queue of a kind. */
+/** Creates the tallies of a kind, one for each of its queues. */
 export function createTallies() {
   const tallies = new Map<string, Tally>();
   return {

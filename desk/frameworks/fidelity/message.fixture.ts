@@ -122,18 +122,18 @@ export async function sendBack(
   survey: Survey,
   { mark = 'letter:1', keepsCounters = false } = {},
 ) {
-  const kept = keep(letter, deadLetterQueue, survey);
+  const stored = keep(letter, deadLetterQueue, survey);
   const plan = await createPlanner({
     ...{ view: { survey }, major: 3 },
     depthOf: (name) => Promise.resolve(survey.queues.has(name) ? { ready: 0, consumers: 1 } : 'missing'),
     missingPermissions: () => Promise.resolve([]),
-  })(kept, { watch: 0, deadLetterQueue, isCanary: false });
+  })(stored, { watch: 0, deadLetterQueue, isCanary: false });
   if ('refusal' in plan) return plan;
   const { queue, routingKey = queue, cc } = plan.route;
-  const { expiration } = kept.death;
-  const changes = { message: messageOfLetter(kept), mark, cc, expiration, errorHeader: undefined, keepsCounters };
+  const { expiration } = stored.death;
+  const changes = { message: messageOfLetter(stored), mark, cc, expiration, errorHeader: undefined, keepsCounters };
   return {
     ...{ queue, routingKey, body: bodyFor(changes) },
-    properties: propertiesFor(propertiesOfLetter(kept), { ...changes, keepsUser: true }),
+    properties: propertiesFor(propertiesOfLetter(stored), { ...changes, keepsUser: true }),
   };
 }

@@ -185,8 +185,8 @@ async function store(
   for (const [n, one] of incoming.entries()) {
     const [receipt, message] = [receipts[n], messages[n]];
     const row = receipt?.status === 'duplicate' ? rows.get(receipt.messageId) : undefined;
-    const kept = row && payloadOf(await withLargeBody(pool, row));
-    if (message && kept !== undefined && kept !== payloadOf(message))
+    const stored = row && payloadOf(await withLargeBody(pool, row));
+    if (message && stored !== undefined && stored !== payloadOf(message))
       different.push(receivedMessageOf({ ...one, key: JSON.stringify([one.key, idOfBytes(one.bytes)]) }));
   }
   receipts.push(...(await receiveAll(different, options)));
