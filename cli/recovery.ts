@@ -46,7 +46,7 @@ recovery
       'You do not need it for a new address, or for a broker into which you have imported the definitions of the old one.',
   )
   .action(async (name: string) => {
-    const { replaceBroker } = await import('../plugins/preset/desk.ts');
+    const { replaceBroker } = await import('../desk/plan/move.ts');
     const { writeAudit } = await import('../db/destination/access/users.ts');
     const project = await (await import('./desk/config.ts')).openProjectWith(name);
     const { pool, broker, actor } = await openDestination(project);

@@ -1,6 +1,7 @@
 // Prints the queues that lose messages, and the policies that would fix them. Other people choose the names of queues, so we escape them
 // for the terminal and the shell.
-import type { Fix, Plan } from '../../plugins/preset/desk.ts';
+import type { Fix } from '../../desk/plan/policies.ts';
+import type { Plan } from '../../desk/plan/plan.ts';
 import { shellWord } from '../../runtime/shell.ts';
 import { escapedJson, number, plain, section, wrap } from '../api-client/text.ts';
 

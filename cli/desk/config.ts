@@ -7,7 +7,7 @@ import { hasServed } from '../../desk/store/origins.ts';
 import { isTiedToBroker } from '../../db/destination/recovery/pairing.ts';
 import { deadLettersOf, defineConfig, slack, webhook } from '../../index.ts';
 import { DESK_KIND } from '../../messages/virtual-hosts.ts';
-import { withDatabase } from '../../plugins/preset/desk.ts';
+import { withDatabase } from '../../desk/plan/look.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
 import type { DeskFlags } from './flags.ts';

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
 import { deadLettersOf, defineConfig, importQueue, startConsumer } from '../../index.ts';
 import { nodeProgram } from '../../local/services/node-program.ts';
-import type { PlanOfHost } from '../../plugins/preset/desk.ts';
+import type { PlanOfHost } from '../../desk/plan/read.ts';
 import { startService } from '../../desk/service.fixture.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { withoutSettings } from '../../test/harness/environment.ts';

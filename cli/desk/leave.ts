@@ -1,7 +1,9 @@
 // Implements `desk --give-back` and `desk --remove-queues`.
 import { createInterface } from 'node:readline/promises';
 import { isTiedToBroker } from '../../db/destination/recovery/pairing.ts';
-import { giveLettersBack, removeOwnQueues, type Return, withDatabase } from '../../plugins/preset/desk.ts';
+import { giveLettersBack, type Return } from '../../desk/give-back/give-back.ts';
+import { removeOwnQueues } from '../../desk/give-back/leaving.ts';
+import { withDatabase } from '../../desk/plan/look.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { databaseIn } from './run.ts';
 import { settingsIn } from './settings.ts';

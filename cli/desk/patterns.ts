@@ -9,7 +9,9 @@ import {
 } from '../../desk/store/matched-patterns.ts';
 import type { Pool } from '../../db/pool.ts';
 import { matchesQueue } from '../../messages/virtual-hosts.ts';
-import { brokerIn, findUnmatched, homeOf, matchesNothing, withDatabase } from '../../plugins/preset/desk.ts';
+import { brokerIn, homeOf, withDatabase } from '../../desk/plan/look.ts';
+import { findUnmatched } from '../../desk/plan/read.ts';
+import { matchesNothing } from '../../desk/plan/matches.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import type { Host } from '../../runtime/lifecycle.ts';

@@ -1,5 +1,6 @@
 // Prints the plan for a virtual host. Other people choose the names of queues, so we escape them for the terminal and the shell.
-import { type ClosedHost, type Plan, type PlanOfHost, readPlan, readPlans } from '../../plugins/preset/desk.ts';
+import { type ClosedHost, type PlanOfHost, readPlan, readPlans } from '../../desk/plan/read.ts';
+import type { Plan } from '../../desk/plan/plan.ts';
 import { listOf } from '../../rabbitmq/hazards/hazard.ts';
 import { definitionsOf, describeAdvice } from './advice.ts';
 import { settingsIn } from './settings.ts';

@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from 'vitest';
-import { giveLettersBack } from '../../plugins/preset/desk.ts';
+import { giveLettersBack } from '../../desk/give-back/give-back.ts';
 import { eventually } from '../harness/eventually.ts';
 import { messagesIn } from '../harness/vhosts.ts';
 import { dumpDatabase } from './databases.ts';

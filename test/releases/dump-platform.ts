@@ -1,7 +1,7 @@
 // Leaves letters and sends in every state in the desk of `platform.ts`. The name of each message says what happens to it.
 import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished } from 'vitest';
-import { giveLettersBack } from '../../plugins/preset/desk.ts';
+import { giveLettersBack } from '../../desk/give-back/give-back.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { closeGate } from '../harness/gate.ts';

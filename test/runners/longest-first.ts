@@ -7,7 +7,7 @@ export const LONGEST = [
   'desk/random/',
   'desk/watch/watcher.',
   'desk/send/hazards.',
-  'plugins/desk/retries.broker.',
+  'desk/send/retries.broker.',
   'cli/desk/ownership.',
   'cli/desk/desk.e2e.',
   'test/differential/',
