@@ -162,5 +162,6 @@ const deadLettersPlugin: Plugin = {
     return markHandlerAsBuiltIn({ ...kind, handle });
   },
   consumer: async () => (await import('./consumer.ts')).runDesk,
-  web: async () => (await import('../../apis/web/desk/part.ts')).deadLettersPart,
+  checks: async () => (await import('./checks.ts')).deskChecks,
+  web: async () => (await import('./web.ts')).deskPart,
 };

@@ -3,7 +3,8 @@ import { onTestFinished } from 'vitest';
 import { createReport, type Finding } from '../../doctor/finding.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { RunningBroker } from '../../test/harness/vhosts.ts';
-import { checksOfQueues } from './checks.ts';
+import { deskChecks } from '../desk/checks.ts';
+import { queueChecks } from './checks.ts';
 import { startSystem } from '../../desk/system.fixture.ts';
 
 /** Starts a system that stops when the test ends. */
@@ -58,9 +59,14 @@ export async function startSlowService(channel: ConfirmChannel, queue: string) {
   };
 }
 
+export const checksOfAllQueues = (env: NodeJS.ProcessEnv, kinds: Kinds) => [
+  ...queueChecks(env, kinds),
+  ...deskChecks(env, kinds),
+];
+
 /** Returns what `doctor` has to say about the queues, apart from what is fine. */
 export async function diagnose({ env, config }: { env: NodeJS.ProcessEnv; config: { kinds: Kinds } }): Promise<string> {
   const findings: Finding[] = [];
-  for (const { run } of checksOfQueues(env, config.kinds)) await run(createReport('', findings));
+  for (const { run } of checksOfAllQueues(env, config.kinds)) await run(createReport('', findings));
   return findings.flatMap(({ status, message }) => (status === 'ok' ? [] : `${status}: ${message}`)).join('\n');
 }

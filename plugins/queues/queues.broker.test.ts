@@ -17,8 +17,8 @@ import {
   publishByHand,
   withChannel,
 } from '../../test/harness/vhosts.ts';
-import { checksOfQueues } from './checks.ts';
-import { queuesPart } from './web.ts';
+import { checksOfAllQueues } from './hazards.fixture.ts';
+import { receivingSourcesOf } from '../../apis/web/plugin.ts';
 
 const data = Type.Object({ n: Type.Integer() });
 const declare = (url: string, queue: string, type = 'quorum') =>
@@ -32,7 +32,7 @@ const orderedFrom = (from: object) =>
 
 async function complaintsAbout(url: string, ...kinds: AnyKind[]): Promise<string> {
   const findings: Finding[] = [];
-  for (const { run } of checksOfQueues({ RABBITMQ_URL: url }, defineConfig({ kinds }).kinds))
+  for (const { run } of checksOfAllQueues({ RABBITMQ_URL: url }, defineConfig({ kinds }).kinds))
     await run(createReport('', findings));
   return findings
     .flatMap(({ status, message }) => (status === 'ok' || status === 'skipped' ? [] : `${status}: ${message}`))
@@ -187,7 +187,7 @@ for (const { title, broker } of eachBroker()) {
       for (const kind of [kindFrom({ queue: 'stream', url }), deadLettersOf('stream', { url })]) {
         expect(await complaintsAbout(ours, kind)).toContain('problem: queue stream is a stream');
         await expect(start(ours, [kind])).rejects.toThrow('queue stream is a stream');
-        const [stream] = queuesPart.sources?.(defineConfig({ kinds: [kind] }).kinds) ?? [];
+        const [stream] = await receivingSourcesOf(defineConfig({ kinds: [kind] }).kinds);
         expect(await stream?.queue?.inspect({ RABBITMQ_URL: ours }, {} as never)).toMatchObject([
           { state: 'unsupported' },
         ]);
@@ -195,7 +195,7 @@ for (const { title, broker } of eachBroker()) {
 
       await allowWriting('^from_a$');
       const kinds: AnyKind[] = [kindFrom({ queue: 'classic', url }, 'classic'), orderedFrom({ queue: 'quorum', url })];
-      const [source] = queuesPart.sources?.(defineConfig({ kinds }).kinds) ?? [];
+      const [source] = await receivingSourcesOf(defineConfig({ kinds }).kinds);
       expect(await source?.queue?.inspect({ RABBITMQ_URL: ours }, {} as never)).toMatchObject([
         { state: 'readable', backlog: 1 },
       ]);

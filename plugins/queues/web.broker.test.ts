@@ -8,7 +8,7 @@ import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, eachBroker } from '../../test/harness/vhosts.ts';
 import { deadLettersOf } from '../desk/kind.ts';
 import { defineConfig } from '../../index.ts';
-import { queuesPart } from './web.ts';
+import { sourcesOfDesk } from '../../apis/web/desk/sources.ts';
 
 const broker = eachBroker()[0]?.broker ?? expect.unreachable('there is no broker');
 
@@ -37,7 +37,7 @@ test('each queue that a pattern has accepted or names exactly has its backlog an
   });
   async function read(managementUrl: string) {
     const env = { RABBITMQ_URL: vhost.url, RABBITMQ_MANAGEMENT_URL: managementUrl };
-    return createReceivedReader({ pool, env, logger: silent }, queuesPart.sources?.(kinds) ?? [])();
+    return createReceivedReader({ pool, env, logger: silent }, sourcesOfDesk(kinds))();
   }
   await eventually(async () =>
     expect(await read(broker.managementUrl)).toMatchObject([
