@@ -1,14 +1,14 @@
 import { connect } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
-import { createReceivedReader } from '../../apis/web/balance/received.ts';
-import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
-import { createWebPool } from '../../db/destination/pool.ts';
-import { createEndput } from '../../test/harness/databases.ts';
-import { eventually } from '../../test/harness/eventually.ts';
-import { createVhost, eachBroker } from '../../test/harness/vhosts.ts';
-import { deadLettersOf } from '../desk/kind.ts';
-import { defineConfig } from '../../index.ts';
-import { sourcesOfDesk } from '../../apis/web/desk/sources.ts';
+import { createReceivedReader } from '../balance/received.ts';
+import { silent } from '../dead-letters/letters.fixture.ts';
+import { createWebPool } from '../../../db/destination/pool.ts';
+import { createEndput } from '../../../test/harness/databases.ts';
+import { eventually } from '../../../test/harness/eventually.ts';
+import { createVhost, eachBroker } from '../../../test/harness/vhosts.ts';
+import { deadLettersOf } from '../../../plugins/desk/kind.ts';
+import { defineConfig } from '../../../index.ts';
+import { sourcesOfDesk } from './sources.ts';
 
 const broker = eachBroker()[0]?.broker ?? expect.unreachable('there is no broker');
 
