@@ -40,7 +40,8 @@ const textOfData = (holder: unknown): string => jsonTextOf(inheritLongNumbers({ 
 
 /** Returns the reason if the body cannot be edited. */
 function editableOf(kind: AnyKind, letter: StoredLetter): Editable | string {
-  const { headers, body: bytes, properties: declared } = letter;
+  const { body: bytes, properties: declared } = letter;
+  const { headers } = metadataOfLetter(letter);
   const { contentEncoding = '' } = declared;
   if (headers.compression !== undefined) return 'it is compressed';
   if (!/^(identity)?$/i.test(contentEncoding) && (contentEncoding.includes(':') || !encodingNamed(contentEncoding)))

@@ -36,8 +36,9 @@ export function draftOf(kind: AnyKind, letter: StoredLetter): BodyDraft & { head
   const wires = new Map(propertiesOfLetter(letter).headers);
   const isEditable = (name: string, type = typeOf(wires.get(wireNameOf(name)))) =>
     'St'.includes(type) || (isNumberType(type) && type !== 'T');
+  // The view also has the attributes of a CloudEvent, which need not be real headers.
   const headers = Object.entries(viewOfLetter(kind, letter).headers).flatMap(([name, value]): [string, string][] =>
-    name in letter.headers && isFree(kind, letter, name) && isEditable(name) && typeof value !== 'object'
+    Object.hasOwn(letter.headers, name) && isFree(kind, letter, name) && isEditable(name) && typeof value !== 'object'
       ? [[name, String(value as string | number | boolean)]]
       : [],
   );

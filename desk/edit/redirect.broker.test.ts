@@ -48,7 +48,8 @@ for (const { title, broker } of eachBroker()) {
         command: (more: ChangeOptions) => run((terminal) => changeLetters(terminal, 'redrive', [], more)),
         request: (more: object) => system.post('/v0/dead-letters/redrive', { selection: { filter: {} }, ...more }),
         bodies: async () =>
-          (await system.pool.query<{ body: Buffer }>('select body from ingestion.message_bodies')).rows,
+          (await system.pool.query<object>('select chosen_queue, returns_to, properties, body from ingestion.letters'))
+            .rows,
       };
     }
 
@@ -99,13 +100,13 @@ for (const { title, broker } of eachBroker()) {
       expect(await readyIn(system.channel, 'careless')).toBe(0);
     });
 
-    test('letters wait in the group of the chosen queue, and forget it if their redrive is canceled', async () => {
+    test('letters wait for the chosen queue, and forget it if their redrive is canceled', async () => {
       const system = await start(['a', 'b']);
       const before = await system.bodies();
       await system.channel.assertQueue('unserved', { ...DEAD_LETTERING, messageTtl: 600_000 });
       const path = `/v0/operations/${String((await system.request({ to: 'unserved' })).id)}`;
       await eventually(async () => expect(await system.get(path)).toMatchObject({ waits_for_queue: 'unserved' }));
-      await system.untilAll({ state: 'waiting', group_key: 'unserved' });
+      await system.untilAll({ state: 'waiting', send: 'due' });
       await system.post(`${path}/cancel`, {});
       await system.untilAll({ state: 'dead', send: 'not_sent' });
       expect(await system.bodies()).toEqual(expect.arrayContaining(before));

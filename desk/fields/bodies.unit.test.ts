@@ -1,20 +1,16 @@
 // What the desk shows, finds, hides and sends back, from the bytes that a letter arrives with.
 import { brotliCompressSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { withoutHidden } from '../../apis/web/messages/content.ts';
 import { deadLettersOf } from '../../index.ts';
-import { parsedOfKept } from '../../messages/body.ts';
 import { fieldsIn } from '../../messages/fields/fields.ts';
-import { matchOf } from '../../messages/fields/search.ts';
-import { jsonTextOf, viewOf } from '../../messages/fields/view.ts';
+import { jsonTextOf } from '../../messages/fields/view.ts';
 import { matcherOf, readWhere } from '../../messages/fields/where.ts';
-import { envelopeOf } from '../../messages/incoming.ts';
-import { joinProperties } from '../../rabbitmq/raw-properties.ts';
-import { applyChanges, draftOf, letterIn } from '../edit/edit.ts';
-import { redirect } from '../edit/redirect.ts';
-import { messageOf, payloadOf } from '../frameworks/message.ts';
+import { applyChanges, draftOf } from '../edit/edit.ts';
+import { letterWith } from '../store/letters.fixture.ts';
+import { documentOf, writeDocument } from './document.ts';
+import { escapeText, linesOf } from './lines.ts';
+import { viewOfLetter } from './view.ts';
 
-const messageId = '00000000-0000-8000-8000-000000000001';
 const latin1 = (text: string) => Buffer.from(text, 'latin1');
 const utf16 = (text: string) => Buffer.from(text, 'utf16le');
 const json = (charset: string) => ({ contentType: `application/json; charset=${charset}` });
@@ -27,24 +23,18 @@ function letter(
   { hide, headers = {} }: { hide?: string[]; headers?: Record<string, string> } = {},
 ) {
   const kind = deadLettersOf('billing.dlq', { ...(hide && { hide }) });
-  const [kinds, named, bytes] = [new Map([[kind.name, kind]]), { messageId, kind: kind.name }, Buffer.from(body)];
-  const rawProperties = joinProperties({}).toString('base64');
-  const metadata = { headers, properties, rawProperties, death: { queue: 'billing', hashes: {} } };
-  const payload = payloadOf(messageOf(metadata, bytes), kind);
-  const stored = envelopeOf(messageId, { kind, source: 'queue', payload, bytes, keepsBytes: true, metadata });
-  const envelope = parsedOfKept(messageId, stored);
-  const view = viewOf(kinds, named, stored);
-  const edited = (text: string) => applyChanges(kind, { messageId, source: 'queue' }, envelope, { text });
+  const stored = letterWith({ body, properties, headers });
+  const view = viewOfLetter(kind, stored);
   return {
-    envelope,
     view,
     shown: view.body.format === 'json' ? jsonTextOf(view.body.json) : 'text' in view.body ? view.body.text : null,
-    exported: withoutHidden(kinds, named, stored).toString(),
-    search: (word: string) =>
-      matchOf(kinds, { words: [word] }, { ...named, title: null, error: null, hasData: true }, stored),
+    exported: writeDocument(documentOf(kind, stored, 'queue')).toString(),
+    /** Whether the stored lines, in which SQL searches, have the word. */
+    search: (word: string) => String(linesOf(view).lines).toLowerCase().includes(escapeText(word.toLowerCase())),
     where: (condition: string) => matcherOf([readWhere(condition)])(fieldsIn(view)),
-    draft: () => draftOf(kind, envelope),
-    edit: (text: string) => Buffer.from(letterIn(parsedOfKept(messageId, edited(text))).bytes, 'base64'),
+    draft: () => draftOf(kind, stored),
+    edit: (text: string) => applyChanges(kind, stored, { text }).body,
+    sendTo: (queue: string) => applyChanges(kind, stored, { queue }).body,
   };
 }
 
@@ -59,14 +49,14 @@ describe.each<[string, Buffer | string, object, string]>([
 ])('a body in %s', (_, body, properties, condition) => {
   test('can be searched and filtered', () => {
     const { search, where } = letter(body, properties);
-    expect([search('müller'), search('Schulz'), where(condition)]).toEqual(['data', undefined, true]);
+    expect([search('müller'), search('Schulz'), where(condition)]).toEqual([true, false, true]);
   });
 
   test('reveals no hidden value', () => {
     const headers = { 'x-error': 'unknown customer "Müller"' };
     const { view, shown, exported, search, draft } = letter(body, properties, { hide: ['name'], headers });
     expect(JSON.stringify([view.headers, shown, exported, draft()])).not.toContain('ller');
-    expect(search('Müller')).not.toBe('data');
+    expect(search('Müller')).toBe(false);
   });
 });
 
@@ -106,15 +96,15 @@ describe('numbers stay as they were written', () => {
     const { shown, exported, search, where } = letter(text, {}, options);
     expect([shown, search('149.90'), where('body.amount=149.9'), where('body.quantity:number')]).toEqual([
       body,
-      'data',
+      true,
       true,
       true,
     ]);
     expect(exported).toContain(body);
   });
 
-  test('after a redrive to another queue', () => {
-    expect(redirect(letter(body).envelope, 'mail', 1)?.toString()).toContain(body);
+  test('after an edit that only chooses a queue', () => {
+    expect(letter(body).sendTo('mail').toString()).toBe(body);
   });
 
   test('in an edit with hidden values', () => {
@@ -123,6 +113,38 @@ describe('numbers stay as they were written', () => {
     expect(edit('{"quantity":2,"amount":150.00,"pin":"[hidden]"}').toString()).toBe(
       '{"quantity":2,"amount":150.00,"pin":1.50}',
     );
+  });
+});
+
+test('a CloudEvent shows its data, and has its attributes as headers', () => {
+  const { view, shown } = letter('{"specversion":"1.0","id":"1","source":"/shop","type":"paid","data":{"n":1}}');
+  expect([shown, view.properties.type, view.headers['ce-source']]).toEqual(['{"n":1}', 'paid', '/shop']);
+});
+
+test('a body that is one long number keeps its digits', () => {
+  expect(letter('12345678901234567890').shown).toBe('12345678901234567890');
+});
+
+describe('a body that repeats a credential of its headers', () => {
+  const token = 'tok-4f9a8b7c6d';
+  const body = `{"headers":{"token":"${token}"},"n":1}`;
+  const masked = body.replace(token, '[hidden]');
+  const { shown, exported, draft, edit } = letter(body, {}, { headers: { token } });
+
+  test('is shown and exported without it', () => {
+    expect([shown, draft().text]).toEqual([masked, masked]);
+    const { data, received } = JSON.parse(exported) as Record<'data' | 'received', object>;
+    expect(data).toEqual(JSON.parse(masked));
+    expect(received).toMatchObject({ headers: { token: '[hidden]' }, bytes: btoa(masked) });
+    expect(received).not.toHaveProperty('rawProperties');
+  });
+
+  test('gets it back in an edit', () => {
+    expect(edit(masked.replace(':1', ':2')).toString()).toBe(body.replace(':1', ':2'));
+  });
+
+  test('cannot be edited so that its place is unclear', () => {
+    expect(() => edit(`[${masked},${masked}]`)).toThrow('keep each [hidden]');
   });
 });
 

@@ -183,7 +183,9 @@ for (const { title, broker } of eachBroker()) {
 
       await system.post('/v0/erasures', { selection: { message_ids: [id] }, reason: 'asked' });
       const { rows } = await system.pool.query(`
-        select state, m::text ~ 'acme|DE02' as has_data, body from ingestion.messages m left join ingestion.message_bodies using (message_id)`);
+        select state, concat(m, d, f) ~ 'acme|DE02' as has_data, body
+          from ingestion.messages m join ingestion.letters using (message_id)
+               left join ingestion.letter_deaths d using (message_id) left join ingestion.letter_fields f using (message_id)`);
       expect(rows).toEqual([{ state: 'discarded', has_data: false, body: null }]);
     });
   });

@@ -148,7 +148,7 @@ export function registerMessageDetails(
     }),
   };
   const readContent = createContentReader(pool, kinds);
-  async function readReceived(message: KeptMessage) {
+  async function readReceived(message: NonNullable<KnownMessage['message']>) {
     const document = !message.body() && (await readDocument(pool, kinds, message));
     return (document ? shownDocument(document) : await readContent(sizedOf(message))).received;
   }

@@ -1,21 +1,14 @@
 // Generates the messages of a publisher, in wire format, and sends a letter back without any server.
 import fc from 'fast-check';
-import {
-  decodeTable,
-  headerValueOf,
-  joinTable,
-  wireNameOf,
-  wireNumberOf,
-  wireValueOf,
-} from '../../../rabbitmq/field-tables.ts';
+import { headerValueOf, wireNameOf, wireNumberOf, wireValueOf } from '../../../rabbitmq/field-tables.ts';
 import { joinProperties, type SplitProperties } from '../../../rabbitmq/raw-properties.ts';
 import type { Survey } from '../../../rabbitmq/survey.ts';
-import { plainHeaders } from '../../../rabbitmq/foreign/headers.ts';
 import type { StoredLetter } from '../../letter.ts';
-import { messageOf, messageOfLetter, propertiesOfLetter } from '../message.ts';
+import { messageOfLetter, propertiesOfLetter, withMessageInside } from '../message.ts';
 import { deathOf } from '../../read/death.ts';
 import { bodyFor, propertiesFor } from '../../send/properties.ts';
 import { createPlanner } from '../../send/route.ts';
+import { letterWith } from '../../store/letters.fixture.ts';
 
 export type Properties = Partial<Record<Exclude<keyof SplitProperties, 'headers'>, string | number>>;
 
@@ -102,17 +95,18 @@ export function wireOf(message: Message): SplitProperties {
   return { ...Object.fromEntries(encoded), headers };
 }
 
-function keep(letter: Message, queue: string, survey: Survey): StoredLetter {
-  const { exchange, routingKey, body } = letter;
-  const wire = wireOf(letter);
-  const headers = plainHeaders(decodeTable(joinTable(wire.headers ?? []).subarray(4)));
-  const message = messageOf({ queue, exchange, routingKey, headers, properties: letter.properties }, body);
-  return {
-    ...{ queue, exchange, routingKey, headers: message.headers, properties: message.properties },
-    bytes: body.toString('base64'),
-    rawProperties: joinProperties(wire).toString('base64'),
-    death: { ...deathOf(message, { survey }), hashes: { body: '', id: undefined, death: '' } },
-  };
+function store(message: Message, queue: string, survey: Survey): StoredLetter {
+  const { exchange, routingKey, body } = message;
+  const letter = letterWith({
+    queue,
+    exchange,
+    routingKey,
+    body,
+    rawProperties: joinProperties(wireOf(message)),
+    death: {},
+  });
+  const opened = messageOfLetter(letter);
+  return withMessageInside({ ...letter, death: deathOf(opened, { survey }) }, opened);
 }
 
 /** Reads a letter from `deadLetterQueue`, and returns what the sender would publish, or its refusal. */
@@ -122,7 +116,7 @@ export async function sendBack(
   survey: Survey,
   { mark = 'letter:1', keepsCounters = false } = {},
 ) {
-  const stored = keep(letter, deadLetterQueue, survey);
+  const stored = store(letter, deadLetterQueue, survey);
   const plan = await createPlanner({
     ...{ view: { survey }, major: 3 },
     depthOf: (name) => Promise.resolve(survey.queues.has(name) ? { ready: 0, consumers: 1 } : 'missing'),
