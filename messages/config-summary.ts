@@ -5,7 +5,7 @@ import type { Lanes } from './lanes.ts';
 import { type Kinds, namesOf } from './message-kind.ts';
 import { auditRetentionOf, keptTimesOf, retentionOf } from './retention.ts';
 import { isRecurring } from './runs.ts';
-import { splitKindName } from './virtual-hosts.ts';
+import { baseKindName } from './virtual-hosts.ts';
 
 export interface KindSummary {
   name: string;
@@ -88,7 +88,7 @@ export const isRunning = ({ processes }: KnownConfig): boolean => processes.leng
 
 /** A kind of dead letters also stands for those of its other virtual hosts. */
 export function versionIn(config: ConfigSummary, kind: Pick<KindSummary, 'names'>): KindSummary | undefined {
-  const bases = kind.names.flatMap((name) => splitKindName(name)?.base ?? []);
+  const bases = kind.names.map(baseKindName);
   return config.kinds.find(
     ({ names, sendsBack }) => overlap(names, kind.names) || (sendsBack && overlap(names, bases)),
   );

@@ -4,7 +4,7 @@ import { type Hide, hideFields } from './hide.ts';
 import type { AnyKind, Kinds } from './message-kind.ts';
 import type { AttachedTable, ConfiguredTables, SourceTable, SourceTables, TablePattern } from './source-table.ts';
 import { filledIn, identityOf, isPattern, matches, specificityOf } from './table-names.ts';
-import { splitKindName } from './virtual-hosts.ts';
+import { baseKindName } from './virtual-hosts.ts';
 
 export const entriesOf = (given: SourceTables[string]): readonly SourceTable[] => [given].flat();
 
@@ -124,7 +124,7 @@ export function hideOf(kinds: Kinds, name: string, origin?: unknown): Hide | und
   const known = kinds.get(name);
   const { system, table } = fieldsOf(origin);
   if (known) return known.hide;
-  const ofOthers = kinds.hiddenByOthers?.get(name) ?? kinds.hiddenByOthers?.get(splitKindName(name)?.base ?? name);
+  const ofOthers = kinds.hiddenByOthers?.get(name) ?? kinds.hiddenByOthers?.get(baseKindName(name));
   if (ofOthers || typeof system !== 'string' || typeof table !== 'string') return ofOthers;
   const matching = [...kinds.values()].map(({ standsFor }) => standsFor?.(system, table)?.kind);
   return matching.find((kind) => kind?.name === name)?.hide;

@@ -1,5 +1,6 @@
-// A kind of dead letters can read several virtual hosts. Each of them, except that of its URL, gets a separate kind, such as
-// `dead-letters@staging`. So everything that is kept by kind is also kept by virtual host. Their queues are shown as `billing@staging`.
+// Builds and parses the names that include a virtual host. A kind of dead letters can read several virtual hosts. Each of them, except that
+// of its URL, gets a separate kind, such as `dead-letters@staging`, so everything that we store by kind is also stored by virtual host. We
+// show their queues as `billing@staging`.
 import { fits } from '../runtime/wildcards.ts';
 
 /** The kind of the command `desk`. */
@@ -18,13 +19,16 @@ export function splitKindName(name: string): { base: string; virtualHost: string
   }
 }
 
-/** Returns the end of a sentence about a kind, which is empty unless it is that of another virtual host. A table's problem has no kind. */
+/** Returns `dead-letters` for `dead-letters@staging`, and any other name unchanged. It also works for a kind that the config lacks. */
+export const baseKindName = (name: string): string => splitKindName(name)?.base ?? name;
+
+/** Returns " in virtual host staging" for the kind `dead-letters@staging`. Returns an empty string for other kinds, and without a kind. */
 export function inVirtualHost(kind = ''): string {
   const parts = splitKindName(kind);
   return parts ? ` in virtual host ${parts.virtualHost}` : '';
 }
 
-/** A kind or a queue. `virtualHost` is only set if it is another one than that of the URL. */
+/** A kind or a queue. `virtualHost` is only set outside the virtual host of the URL. */
 export interface Placed {
   virtualHost?: string | undefined;
 }

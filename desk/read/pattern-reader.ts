@@ -1,5 +1,5 @@
-// Reads all dead-letter queues that match the patterns of a kind. One connection visits them in turn, so a queue costs neither a connection
-// nor a subscription, and a message that breaks the connection returns no other queue's messages.
+// Reads all dead-letter queues that match the patterns of a kind. One connection visits them in turn, so a queue needs neither its own
+// connection nor a subscription. If a message breaks the connection, we hold no deliveries from other queues.
 import type { DeskContext } from '../context.ts';
 import { claimsIn } from '../../rabbitmq/claims.ts';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
@@ -25,11 +25,11 @@ import { createStallMonitor } from '../../rabbitmq/foreign/stalls.ts';
 import { createSteps } from '../../rabbitmq/foreign/steps.ts';
 import type { TalliedQueue } from '../../rabbitmq/foreign/tally.ts';
 
-/** The pause between two rounds if no queue had letters, and the longest visit. In milliseconds. */
+/** How long to pause after a round without letters, and how long a visit to one queue may last, in milliseconds. */
 const REST = 250;
 const LONGEST_VISIT = 500;
 
-/** A virtual host that has had letters within this many milliseconds is not slowed down. */
+/** With many virtual hosts, we check idle ones less often. One that has had letters within this many milliseconds is not idle. */
 const LATELY = 60_000;
 
 interface Surroundings {
@@ -75,10 +75,10 @@ export async function consumeMatches(
   let books: Books | undefined;
   let planned: Survey | undefined;
   let storedAt = -Infinity;
-  /** From then on, the plan needs a new survey. This is a value of `performance.now()`. */
+  /** The time from which the plan needs a new survey, as a value of `performance.now()`. */
   let surveyAt = Infinity;
 
-  /** A queue's obstacle does not make the consumer unready, because the other queues are being read. */
+  /** Logs a text once for each subject. We only log the obstacle of a queue, and stay ready, because we still read the other queues. */
   function sayOnce(subject: string, text: string | undefined): void {
     if (text === undefined) return void said.delete(subject);
     const texts = said.get(subject) ?? new Set();
@@ -86,7 +86,7 @@ export async function consumeMatches(
     said.set(subject, texts.add(text));
   }
 
-  /** Without a current survey, we keep the queues that we have. */
+  /** Updates the list of queues from the latest survey. If the survey fails, we keep reading the same queues. */
   async function replan(connection: BrokerConnection): Promise<void> {
     const since = performance.now() >= surveyAt ? surveyAt : undefined;
     const { survey, error } = await surveyor.read(since);
@@ -116,13 +116,16 @@ export async function consumeMatches(
     planned = survey;
   }
 
-  /** AMQP shows a new consumer seconds before the survey does, and also if the survey never will. */
+  /**
+   * Stops reading a queue for which AMQP has counted a consumer. The survey shows a new consumer only seconds later, and without statistics
+   * never.
+   */
   async function leaveToConsumer(name: string): Promise<void> {
     if (await planner.isOfAnotherProgram(name)) roundRobin.remove(name);
     else roundRobin.rest(name);
   }
 
-  /** Resolves with true if it has stored letters. */
+  /** Reads from one queue for a short time. Resolves with true if it has stored letters. */
   async function visit(connection: BrokerConnection, name: string): Promise<boolean> {
     const hazardMonitor = hazardMonitorOf(name);
     const outlook = await unlessAborted(hazardMonitor.look(connection), stop);
@@ -131,7 +134,8 @@ export async function consumeMatches(
     const hasConsumer = Boolean(outlook.counts?.consumers);
     if (hasConsumer) await leaveToConsumer(name);
     if (obstacle || hasConsumer || outlook.counts?.ready === 0) return false;
-    // Polling leaves no message in transit at the end of a visit, but quorum queues with a single active consumer refuse it.
+    // We prefer polling, because it leaves no message in transit at the end of a visit. A quorum queue with a single active consumer
+    // refuses polls.
     const polls = outlook.polls || !planned?.queues.get(name)?.hasSingleActiveConsumer;
     // A quorum queue counts each polled message as a consumer, until it has processed the acknowledgment.
     if (!polls || outlook.type === 'quorum') await ownership.announce(name);
@@ -140,7 +144,7 @@ export async function consumeMatches(
     const { signal, release } = follow(stop, enough.signal);
     let hasStored = false;
     let emptyPolls = 0;
-    // Polls that find the queue empty are how we recognize another program's poller, so we avoid them.
+    // We recognize another program's poller by polls that find the queue empty, so we stop at the last message.
     const onEmpty = (wasInVain: boolean) => {
       emptyPolls += Number(wasInVain);
       enough.abort();
@@ -171,7 +175,7 @@ export async function consumeMatches(
       steps.report();
       while (!stop.aborted) {
         let hasStored = false;
-        // This goes on while the lane is paused, so that we miss no reader that comes and goes meanwhile.
+        // We also plan while the lane is paused, so that we notice another program that reads a queue during the pause.
         const isPlanned = context.isConsuming() && (await ownership.settle(connection));
         if (isPlanned) await unlessAborted(replan(connection), stop);
         if (isPlanned && (await isOpen())) {

@@ -1,9 +1,10 @@
-// A config only keeps the letters of the command `desk` under the name of its kind.
+// The command `desk` stores its letters under a fixed kind name. If a config replaces that command, it must use the same name, or no
+// consumer can send those letters.
 import type { PartContext } from '../../consumer/plugin.ts';
 import { readConfigs } from '../../db/destination/configs.ts';
 import { holdsLetters, readVirtualHostNames } from '../../desk/store/origins.ts';
 import { isRunning, versionIn } from '../../messages/config-summary.ts';
-import { DESK_KIND, splitKindName } from '../../messages/virtual-hosts.ts';
+import { baseKindName, DESK_KIND } from '../../messages/virtual-hosts.ts';
 import type { Task } from '../../runtime/tasks.ts';
 
 /** In milliseconds. */
@@ -17,10 +18,8 @@ const ORPHANED =
 export function orphansTask({ kinds, pool, logger, isConsuming, onProblem }: PartContext): Task | undefined {
   let wasOrphaned = false;
   async function areOrphaned(): Promise<boolean> {
-    const ofOtherHosts = [...(await readVirtualHostNames(pool)).keys()].filter(
-      (name) => splitKindName(name)?.base === DESK_KIND,
-    );
-    const unknown = [DESK_KIND, ...ofOtherHosts].filter((name) => !kinds.get(name));
+    const names = new Set([DESK_KIND, ...(await readVirtualHostNames(pool)).keys()]);
+    const unknown = [...names].filter((name) => baseKindName(name) === DESK_KIND && !kinds.get(name));
     if (unknown.length === 0 || !(await holdsLetters(pool, unknown))) return false;
     const others = (await readConfigs(pool)).filter((config) => config.role === 'consumer' && isRunning(config));
     return kinds.get(DESK_KIND) !== undefined || !others.some((config) => versionIn(config, { names: [DESK_KIND] }));

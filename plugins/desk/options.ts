@@ -4,7 +4,7 @@ import type { AnyKind, RetryOptions } from '../../messages/message-kind.ts';
 /** The options of {@link deadLettersOf}. */
 export interface DeadLettersOptions {
   /**
-   * The name of the kind and its lane.
+   * The name of the kind. `LANES` and pausing use it as the name of a lane.
    * @defaultValue the queue's name, with `_` for special characters
    */
   name?: string;
@@ -12,12 +12,12 @@ export interface DeadLettersOptions {
    * Reads all dead-letter queues whose names match one of these patterns, such as `['*.dlq']`, including queues that appear later. `*`
    * matches any text. The first argument of `deadLettersOf` then only names the kind.
    *
-   * This needs the management API. It skips the same queues as `order-ingestion desk`, which also says when a queue needs its exact name.
+   * Patterns need the management API. They skip the same queues as `order-ingestion desk`, which lists those that need their exact name.
    */
   patterns?: readonly string[];
   /**
    * Applies `patterns` in all virtual hosts of the broker whose names match, such as `['*']`, including those that appear later. Each letter
-   * returns to its own. Outside the virtual host of the URL, a queue is shown as `billing@staging`, and its letters have the kind
+   * returns to its own virtual host. Outside the virtual host of the URL, a queue is shown as `billing@staging`, and its letters have the kind
    * `NAME@staging`.
    *
    * @defaultValue only the virtual host of the URL
@@ -57,7 +57,7 @@ export interface DeadLettersOptions {
    * the dead-letter queue up to then. We cannot see whether the other program has processed a message, so choose a time that covers its work
    * and its own retries. A message that dies later still becomes a dead letter again.
    *
-   * Each step of a canary also waits until the program is idle. If we never see that, it takes twelve times as long.
+   * Each step of a canary also waits until the program is idle. If the program never becomes idle, the step ends after twelve times this duration.
    *
    * @defaultValue `'10s'`
    */

@@ -4,7 +4,7 @@ import { type AnyKind, hasBroker, type Kinds } from '../../messages/message-kind
 import { lanesOf } from '../../messages/lanes.ts';
 import type { OwnBroker } from '../../messages/plugin.ts';
 import { retriesIn } from '../../messages/retry-rules.ts';
-import { kindNameIn, shownName } from '../../messages/virtual-hosts.ts';
+import { baseKindName, kindNameIn, shownName } from '../../messages/virtual-hosts.ts';
 import type { RetriesOf } from '../hazards/retries.ts';
 import {
   boundQueue,
@@ -85,9 +85,7 @@ export const queuesOf = (kinds: Kinds, purpose?: Purpose): KindReading[] =>
 
 /** Lists the kinds that hold this kind's letters from other virtual hosts, as far as this process has learned of them. */
 export const kindsOfOtherHosts = (kinds: Kinds, { name }: AnyKind): AnyKind[] =>
-  [...kinds.values()].filter(
-    (kind) => kind.virtualHost !== undefined && kind.name === kindNameIn(name, kind.virtualHost),
-  );
+  [...kinds.values()].filter((kind) => kind.virtualHost !== undefined && baseKindName(kind.name) === name);
 
 /**
  * Returns the kind that holds the letters of `base` in a virtual host. A virtual host that has a separate kind keeps it, even if it later
@@ -108,10 +106,7 @@ export function readQueueOf(kinds: Kinds, kind: AnyKind, rabbitmq: Pick<OwnBroke
   const beside = all.flatMap((other) => {
     const { url, virtualHosts } = other.queue;
     if (url !== own.queue.url) return [];
-    if (
-      kind.name === (kind.virtualHost === undefined ? other.kind.name : kindNameIn(other.kind.name, kind.virtualHost))
-    )
-      return own;
+    if (baseKindName(kind.name) === other.kind.name) return own;
     if (!virtualHosts) return kind.virtualHost === undefined ? other : [];
     const isHere = virtualHosts.some((pattern) => matchesPattern(pattern, here()));
     return isHere ? readingOf(kindIn(kinds, other.kind, here(), rabbitmq)) : [];

@@ -2,7 +2,7 @@
 import { listQueuesWithLetters } from '../../../desk/store/queue-counts.ts';
 import type { Database } from '../../../db/pool.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
-import { matchesQueue, splitKindName } from '../../../messages/virtual-hosts.ts';
+import { matchesQueue, baseKindName } from '../../../messages/virtual-hosts.ts';
 import { readQueueAddresses } from '../queue-addresses.ts';
 import type { StoredProblem } from './select.ts';
 
@@ -40,5 +40,5 @@ export function namesWanted(
 ): string[] {
   const names = asked.flatMap((name) => namesFor(name, kinds));
   const all = new Set([...kinds.keys(), ...virtualHosts.keys()]);
-  return [...names, ...[...all].filter((name) => names.includes(splitKindName(name)?.base ?? ''))];
+  return [...new Set([...names, ...[...all].filter((name) => names.includes(baseKindName(name)))])];
 }

@@ -2,7 +2,7 @@
 import { type ConfigSummary, hiddenIn } from '../../../messages/config-summary.ts';
 import { escapeUnicode } from '../../../messages/failure.ts';
 import type { Hide } from '../../../messages/hide.ts';
-import { splitKindName } from '../../../messages/virtual-hosts.ts';
+import { baseKindName } from '../../../messages/virtual-hosts.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { RUNNING } from '../status/presence.ts';
 
@@ -52,7 +52,7 @@ export async function readBacklogs(
   const backlogs = kinds.flatMap(({ name, hide }) => {
     const passes = masked.filter(({ kind, fields }) => kind === name && covers(JSON.parse(fields) as Hide, hide));
     const since = Math.max(0, ...passes.map(({ at }) => at - MARGIN));
-    const base = splitKindName(name)?.base ?? name;
+    const base = baseKindName(name);
     const lesser = versions.filter((one) => one.names.includes(base) && !covers(one.hide, hide) && one.seenAt > since);
     const isGrowing = lesser.some(({ isRunning }) => isRunning);
     return passes.length === 0 || lesser.length > 0 ? { name, hide, since, isGrowing } : [];
