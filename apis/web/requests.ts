@@ -1,5 +1,7 @@
 import type { FastifyReply } from 'fastify';
 import { isDatabaseError } from '../../db/errors.ts';
+import { follow } from '../../runtime/abort.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { ApiError, invalidRequest } from '../http/errors.ts';
 import { BodyError, BodyTooLargeError, isUuid } from '../../messages/body.ts';
 import { writeBody } from '../../messages/content.ts';
@@ -26,6 +28,22 @@ export async function onDestination<T>(work: () => Promise<T>): Promise<T> {
     }
     const message = `The destination database is unavailable: ${reasonOf(error)}. Try again later.`;
     throw new ApiError(503, 'ENDPUT_UNAVAILABLE', message, { cause: error });
+  }
+}
+
+/** Like `onDestination`, for work that rejects once its signal is aborted. After `time` milliseconds, the answer is a 503 with `message`. */
+export async function withinTime<T>(
+  { time, message }: { time: number; message: string },
+  closed: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const { signal, release } = follow(closed, AbortSignal.timeout(responseTimeout(time)));
+  try {
+    return await onDestination(() => work(signal));
+  } catch (error) {
+    throw signal.aborted ? new ApiError(503, 'ENDPUT_TOO_SLOW', message) : error;
+  } finally {
+    release();
   }
 }
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
-import { conditionOfSelection } from '../../db/destination/dead-letters/selection.ts';
+import { conditionOfAction } from '../../db/destination/dead-letters/taken.ts';
 import { deadLettersOf, defineConfig, startConsumer, startWeb } from '../../index.ts';
 import { freePort } from '../../local/services/ports.ts';
 import { DESK_KIND } from '../../messages/virtual-hosts.ts';
@@ -129,7 +129,7 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
   }
   expect(await desk(env, '--give-back', '--yes')).toContain('Given back: 0');
   expect(await states()).toEqual([...Array<string>(4).fill('discarded'), 'stored', 'stored']);
-  const restorable = conditionOfSelection('restore', {}, 1);
+  const restorable = conditionOfAction('restore', {}, 1);
   expect(
     await queryOnce(database.url, `select from ingestion.messages m where ${restorable.sql}`, restorable.values),
   ).toEqual([]);

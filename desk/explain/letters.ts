@@ -1,18 +1,22 @@
 // Explains some dead letters: searches a sample for conditions, and then counts the letters that those select.
 import { setImmediate } from 'node:timers/promises';
-import { withBodies } from '../../db/destination/dead-letters/bodies.ts';
-import { type Condition, conditionOf } from '../../db/destination/dead-letters/dead-letters.ts';
 import { countUnknownAmong } from '../../db/destination/dead-letters/fates.ts';
-import { type Extent, readExtent, sampleDead, type SampledLetter, sampleNewest, sampleRecovered } from './samples.ts';
-import { scanLetters } from '../../db/destination/dead-letters/scan.ts';
-import type { Pool } from '../../db/pool.ts';
+import { conditionOf, type Selection } from '../../db/destination/dead-letters/selection.ts';
+import { namesOfForeign } from '../../messages/message-kind.ts';
+import { type CurrentFields, readCurrentFields, type SearchContext } from '../search/current.ts';
 import { greatestOf, leastOf, LONGEST_VALUE } from './candidates.ts';
+import { dropChangedFields } from './changed-fields.ts';
+import { countAmong, countJobs, countLetters, type Counts, sumOf } from './counts.ts';
 import { explain, type Group, type Sampled } from './explain.ts';
-import { type Fields, fieldsIn, isWithin } from '../../messages/fields/fields.ts';
-import { viewOf } from '../../messages/fields/view.ts';
-import { matcherOf } from '../../messages/fields/where.ts';
-import { parseJson } from '../../messages/json.ts';
-import { type Kinds, namesOfForeign } from '../../messages/message-kind.ts';
+import {
+  type Extent,
+  readExtent,
+  sampleDead,
+  type SampledLetter,
+  sampleNewest,
+  sampleRecovered,
+  withFields,
+} from './samples.ts';
 
 /** We add the `newest` letters, because an old backlog may fill the sample, and has no recovered letters among it. */
 export const SAMPLE = { dead: 3_000, newest: 500, recovered: 2_000 };
@@ -20,7 +24,7 @@ export const SAMPLE = { dead: 3_000, newest: 500, recovered: 2_000 };
 const BUDGET = { values: 150_000, time: 5_000 };
 /** Recovered letters count from this many milliseconds before the first dead one, until as long after the last. */
 const MARGIN = 60_000;
-/** With more letters, the counts are estimates unless the caller asks for exact ones. */
+/** Jobs have no stored fields. With more of them, their counts are estimates unless the caller asks for exact ones. */
 export const MAX_COUNTED = 20_000;
 
 export type CountedGroup = Group & { letters: number };
@@ -40,51 +44,38 @@ export interface Explanation extends Extent {
   isInRow: boolean;
 }
 
-interface Context {
-  pool: Pool;
-  kinds: Kinds;
-  /** Rejects the explanation once it is aborted. */
-  signal: AbortSignal;
-}
-
 /** A slice would keep the whole string in memory. */
 const shortened = (text: string): string => Buffer.from(text.slice(0, LONGEST_VALUE + 1)).toString();
 
-/** Adds the fields that retries have changed to `changed`. */
 async function readSample(
+  current: CurrentFields,
   letters: readonly SampledLetter[],
   isRecovered: boolean,
-  changed: Set<string>,
-  { pool, kinds, signal }: Context,
-): Promise<Sampled[]> {
-  const sample: Sampled[] = [];
-  const until = performance.now() + BUDGET.time;
+): Promise<(Sampled & SampledLetter)[]> {
+  const sample: (Sampled & SampledLetter)[] = [];
+  let until: number | undefined;
   let left = BUDGET.values;
-  for await (const [letter, body] of withBodies(pool, letters)) {
-    signal.throwIfAborted();
-    if (!body) continue;
-    const view = viewOf(kinds, letter, body, parseJson);
-    for (const name of kinds.get(letter.kind)?.sendsBack?.changedFieldsOf(view.envelope) ?? []) changed.add(name);
-    const headers = Object.entries(view.headers).filter(([name]) => !changed.has(`header.${name}`));
-    const fields = fieldsIn({ ...view, headers: Object.fromEntries(headers) });
+  for await (const [letter, fields] of withFields(current, letters)) {
+    // The time for rebuilding outdated fields does not count.
+    until ??= performance.now() + BUDGET.time;
     for (const values of fields.values.values()) {
       left -= values.length;
       for (const [n, value] of values.entries())
         if (typeof value === 'string' && value.length > LONGEST_VALUE) values[n] = shortened(value);
     }
-    sample.push({ fields, isRecovered, failedAt: letter.failedAt });
+    sample.push({ ...letter, fields, isRecovered });
     if (left < 0 || performance.now() > until) break;
   }
   return sample;
 }
 
 /** Resolves with the groups that a sample shows. `dead` is the part of the sample that represents all dead letters. */
-async function search(filter: Condition, letters: number, context: Context) {
-  const { pool, kinds, signal } = context;
+async function search(current: CurrentFields, selection: Selection, letters: number) {
+  const { pool, kinds, signal } = current;
   const step = Math.max(1, Math.ceil(letters / SAMPLE.dead));
-  const spread = await sampleDead(pool, filter, step);
+  const spread = await sampleDead(pool, selection, step);
   const ids = new Set(spread.map(({ messageId }) => messageId));
-  const newest = (step > 1 ? await sampleNewest(pool, filter, SAMPLE.newest) : []).filter(
+  const newest = (step > 1 ? await sampleNewest(pool, selection, SAMPLE.newest) : []).filter(
     (one) => !ids.has(one.messageId),
   );
   const times = [...spread, ...newest].map(({ failedAt }) => failedAt);
@@ -97,79 +88,50 @@ async function search(filter: Condition, letters: number, context: Context) {
   };
   const others = queues.length > 0 ? await sampleRecovered(pool, period, SAMPLE.recovered) : [];
 
-  const changed = new Set<string>();
-  const dead = await readSample(spread, false, changed, context);
-  const recovered = await readSample(others, true, changed, context);
-  const sample = [...dead, ...(await readSample(newest, false, changed, context)), ...recovered];
-  const names = new Set(sample.flatMap(({ fields }) => [...fields.values.keys()]));
-  for (const name of names)
-    if (!name.startsWith('body') && [...changed].some((one) => isWithin(name, one)))
-      for (const { fields } of sample) fields.values.delete(name);
+  const dead = await readSample(current, spread, false);
+  const recovered = await readSample(current, others, true);
+  const sample = [...dead, ...(await readSample(current, newest, false)), ...recovered];
+  await dropChangedFields(current, sample);
   const findings = await explain(sample, () => setImmediate(undefined, { signal }));
   return { ...findings, dead, recovered: recovered.length };
 }
 
-function createCounter(groups: readonly Group[], frequent: readonly Group[]) {
-  const countsOf = (some: readonly Group[]) => some.map((group) => ({ group, matches: matcherOf(group.where), n: 0 }));
-  const [ofGroups, ofFrequent] = [countsOf(groups), countsOf(frequent)];
-  let [explained, unread] = [0, 0];
-  return {
-    add(fields: Fields): void {
-      const matching = ofGroups.filter(({ matches }) => matches(fields));
-      if (matching.length > 0) explained += 1;
-      if (!fields.isBodyRead) unread += 1;
-      for (const one of [...matching, ...ofFrequent.filter(({ matches }) => matches(fields))]) one.n += 1;
-    },
-    /** Multiplies each count by `factor`. */
-    result(factor: number) {
-      const scaled = (n: number) => Math.round(n * factor);
-      const counted = (some: typeof ofGroups) =>
-        some.map(({ group, n }) => ({ ...group, letters: scaled(n) })).sort((a, b) => b.letters - a.letters);
-      return {
-        groups: counted(ofGroups),
-        frequent: counted(ofFrequent),
-        explained: scaled(explained),
-        unread: scaled(unread),
-      };
-    },
-  };
+const largestFirst = (groups: readonly Group[], counts: Counts): CountedGroup[] =>
+  groups.map((group) => ({ ...group, letters: counts.byGroup.get(group) ?? 0 })).sort((a, b) => b.letters - a.letters);
+
+/** Resolves with the group that is the largest in a sample. This is quicker than an explanation, because it does not count all letters. */
+export async function findLargestGroup(selection: Selection, context: SearchContext): Promise<Group | undefined> {
+  const { letters } = await readExtent(context.pool, selection);
+  const { groups, dead } = await search(await readCurrentFields(context), selection, letters);
+  return largestFirst(groups, countAmong(dead, { groups, frequent: [] }, dead.length))[0];
 }
 
-/** `counts` says whether to read all letters: `always`, `never`, or up to `MAX_COUNTED`. */
 export async function explainLetters(
-  filter: Condition,
-  counts: 'always' | 'if few' | 'never',
-  context: Context,
+  selection: Selection,
+  isExact: boolean,
+  context: SearchContext,
 ): Promise<Explanation> {
-  const { pool, kinds, signal } = context;
-  const extent = await readExtent(pool, filter);
-  const { groups, frequent, dead, recovered, isInRow } = await search(filter, extent.letters, context);
-  const isEstimate = counts === 'never' || (counts === 'if few' && extent.letters > MAX_COUNTED);
-  const counter = createCounter(groups, frequent);
-  let { letters } = extent;
-  if (isEstimate) for (const { fields } of dead) counter.add(fields);
-  else {
-    const names = [...groups, ...frequent].flatMap(({ where }) => where.map(({ field }) => field));
-    // Letters may have come and gone since we counted them.
-    letters = 0;
-    for await (const scanned of scanLetters(pool, filter, { kinds, where: [], readsData: true })) {
-      signal.throwIfAborted();
-      if (!scanned) continue;
-      const [letter, body] = scanned;
-      letters += 1;
-      if (body) counter.add(fieldsIn(viewOf(kinds, letter, body, parseJson), names));
-    }
-  }
-  const { explained, ...counted } = counter.result(isEstimate ? letters / Math.max(1, dead.length) : 1);
-  const unknownFates = await countUnknownAmong(pool, conditionOf(filter, 1));
+  const { pool } = context;
+  const current = await readCurrentFields(context);
+  const extent = await readExtent(pool, selection);
+  const { dead, recovered, ...findings } = await search(current, selection, extent.letters);
+  const { jobs, ...ofLetters } = await countLetters(current, selection, findings);
+  const isEstimate = !isExact && jobs > MAX_COUNTED;
+  const sampledJobs = dead.filter(({ queue }) => queue === null);
+  const ofJobs =
+    isEstimate || jobs === 0 ? countAmong(sampledJobs, findings, jobs) : await countJobs(context, selection, findings);
+  const counts = sumOf(ofLetters, ofJobs);
   return {
     ...extent,
-    ...counted,
-    letters,
+    // Letters may have come and gone since we read the extent.
+    letters: counts.letters,
     recovered,
-    unknownFates,
-    unexplained: letters - explained,
+    groups: largestFirst(findings.groups, counts),
+    frequent: largestFirst(findings.frequent, counts),
+    unexplained: counts.letters - counts.explained,
+    unread: counts.unread,
+    unknownFates: await countUnknownAmong(pool, conditionOf(selection, 1)),
     isEstimate,
-    isInRow,
+    isInRow: findings.isInRow,
   };
 }

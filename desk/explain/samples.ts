@@ -1,18 +1,26 @@
 // Reads samples of dead and recovered letters, from which we learn their fields.
-import type { Named } from '../../messages/fields/view.ts';
-import type { Kinds } from '../../messages/message-kind.ts';
-import { type Pool, rowsOf } from '../../db/pool.ts';
-import { mayShow } from '../../db/destination/messages/text-filter.ts';
 import { SMALL_BODY, withBodies } from '../../db/destination/dead-letters/bodies.ts';
-import { type Condition, conditionOf, firstLetters } from '../../db/destination/dead-letters/dead-letters.ts';
+import { firstLetters } from '../../db/destination/dead-letters/dead-letters.ts';
 import { HAS_UNKNOWN_FATE } from '../../db/destination/dead-letters/fates.ts';
+import { conditionOf, type Selection } from '../../db/destination/dead-letters/selection.ts';
+import { type Pool, rowsOf } from '../../db/pool.ts';
+import { type Fields, fieldsIn } from '../../messages/fields/fields.ts';
+import { type Named, viewOf } from '../../messages/fields/view.ts';
+import { parseJson } from '../../messages/json.ts';
+import { createPacer } from '../../runtime/pacer.ts';
+import { fieldsOfLines } from '../fields/lines.ts';
+import { showingOf } from '../fields/mask.ts';
+import type { CurrentFields } from '../search/current.ts';
+import { rebuildFields } from '../search/rebuild.ts';
 import { IS_RECOVERED } from '../store/counts-by-queue.ts';
 import { epochOf, timeOf } from '../store/watches.ts';
 
 export interface SampledLetter extends Named {
+  /** Null for a job. */
   queue: string | null;
   /** When we read its first death, in epoch milliseconds. The fraction keeps the order of its dead-letter queue. */
   failedAt: number;
+  /** Set for a job with a small body. */
   body: Buffer | null;
 }
 
@@ -22,7 +30,7 @@ const RANDOM = 'uuid_hash(message_id)';
 /** A letter of unknown fate is neither dead nor recovered for certain, so it would blur the comparison. */
 const sampledOf = (ids: string) => `
   select message_id as "messageId", m.kind, m.died_in as queue, ${epochOf('m.first_seen_at')} as "failedAt", ${SMALL_BODY} as body
-    from (${ids}) i join ingestion.messages m using (message_id) join ingestion.message_bodies b using (message_id)
+    from (${ids}) i join ingestion.messages m using (message_id) left join ingestion.message_bodies b using (message_id)
    where not ${HAS_UNKNOWN_FATE} order by ${RANDOM}`;
 
 export interface Extent {
@@ -31,21 +39,21 @@ export interface Extent {
   lastDiedAt: Date | null;
 }
 
-export async function readExtent(pool: Pool, filter: Condition): Promise<Extent> {
-  const { sql, values } = conditionOf(filter, 1);
+export async function readExtent(pool: Pool, selection: Selection): Promise<Extent> {
+  const { sql, values } = conditionOf(selection, 1);
   const text = `select count(*)::int as letters, min(died_at) as "firstDiedAt", max(died_at) as "lastDiedAt" from ingestion.messages m where ${sql}`;
   return (await rowsOf<Extent>(pool, text, values))[0] ?? { letters: 0, firstDiedAt: null, lastDiedAt: null };
 }
 
 /** Reads about one in `step` of the letters. */
-export function sampleDead(pool: Pool, filter: Condition, step: number): Promise<SampledLetter[]> {
-  const { sql, values } = conditionOf(filter, 2);
+export function sampleDead(pool: Pool, selection: Selection, step: number): Promise<SampledLetter[]> {
+  const { sql, values } = conditionOf(selection, 2);
   const ids = `select message_id from ingestion.messages m where ${sql} and ${RANDOM} % $1 = 0`;
   return rowsOf(pool, sampledOf(ids), [step, ...values]);
 }
 
-export function sampleNewest(pool: Pool, filter: Condition, limit: number): Promise<SampledLetter[]> {
-  const condition = conditionOf(filter, 2);
+export function sampleNewest(pool: Pool, selection: Selection, limit: number): Promise<SampledLetter[]> {
+  const condition = conditionOf(selection, 2);
   return rowsOf(pool, sampledOf(firstLetters(condition, { sort: 'desc', limit: '$1' })), [limit, ...condition.values]);
 }
 
@@ -60,36 +68,48 @@ export function sampleRecovered(
       select message_id from ingestion.messages
        where ${IS_RECOVERED} and died_in = any ($2::text[]) and coalesce(due_at, changed_at) >= ${timeOf('$3')}
          and first_seen_at between ${timeOf('$3')} and ${timeOf('$4')} order by ${RANDOM} offset 0) r
-     where exists (select from ingestion.message_bodies where message_id = r.message_id offset 0) limit $5`;
+     where exists (select from ingestion.letters where message_id = r.message_id and body is not null offset 0) limit $5`;
   return rowsOf(pool, sampledOf(ids), [kinds, queues, from, until, limit]);
 }
 
-const BODIES_AT_ONCE = 2_000;
+/** Reads some letters in any state, for want of selected ones. */
+export const sampleAny = (pool: Pool, limit: number): Promise<SampledLetter[]> =>
+  rowsOf(pool, sampledOf('select message_id from ingestion.letters where body is not null order by 1 limit $1'), [
+    limit,
+  ]);
 
-/**
- * Yields all letters whose body we still have, including the retrying and the recovered ones, if they may have these words. Also yields
- * undefined after each page.
- */
-export async function* scanAllLetters(
-  pool: Pool,
-  kinds: Kinds,
-  words: readonly string[],
-): AsyncGenerator<[Named, Buffer | undefined] | undefined> {
+/** A sample leaves out the remaining letters once their lines have this many bytes. */
+const MAX_BYTES = 16 * 1024 * 1024;
+
+/** Yields the fields of the letters and then those of the jobs, each in their order. It leaves out those whose content is gone. */
+export async function* withFields(
+  current: CurrentFields,
+  sample: readonly SampledLetter[],
+): AsyncGenerator<[SampledLetter, Fields]> {
+  const { pool, kinds, signal } = current;
+  const letters = sample.filter(({ queue }) => queue !== null);
+  const ids = letters.map(({ messageId }) => messageId);
+  await rebuildFields(current, ids);
   const text = `
-    select "messageId", kind, "mayMatch", case when "mayMatch" then body end as body, n = $2 as "isLast" from (
-      select message_id as "messageId", m.kind, n, ${SMALL_BODY} as body,
-             (m.died_at is not null or m.died_in is not null) and ${mayShow(kinds, words)} as "mayMatch"
-        from (select *, row_number() over (order by message_id) as n from (
-               select message_id, body from ingestion.message_bodies where message_id > $1 order by message_id limit $2) b) b
-             left join ingestion.messages m using (message_id) offset 0) c
-     where "mayMatch" or n = $2`;
-  type Row = Named & { mayMatch: boolean; isLast: boolean; body: Buffer | null };
-  for (let after: string | undefined = '00000000-0000-0000-0000-000000000000'; after; yield undefined) {
-    const rows: Row[] = await rowsOf<Row>(pool, text, [after, BODIES_AT_ONCE]);
-    after = rows.find(({ isLast }) => isLast)?.messageId;
-    yield* withBodies(
-      pool,
-      rows.filter(({ mayMatch }) => mayMatch),
-    );
+    select place::int, lines, has_paths from (
+      select place, lines, has_paths, sum(octet_length(lines)) over (order by place) as bytes
+        from unnest($1::uuid[]) with ordinality as i (message_id, place) join ingestion.messages m using (message_id) ${current.join}) s
+     where lines is not null and bytes <= ${MAX_BYTES} order by place`;
+  const pace = createPacer();
+  for (const [place, lines, hasPaths] of await rowsOf<[number, string, boolean]>(pool, {
+    rowMode: 'array',
+    text,
+    values: [ids],
+  })) {
+    await pace();
+    const letter = letters[place - 1];
+    if (letter) yield [letter, fieldsOfLines(lines, hasPaths, showingOf(kinds, letter.kind).hide ?? [])];
+  }
+  for await (const [job, body] of withBodies(
+    pool,
+    sample.filter(({ queue }) => queue === null),
+  )) {
+    signal.throwIfAborted();
+    if (body) yield [job, fieldsIn(viewOf(kinds, job, body, parseJson))];
   }
 }

@@ -3,7 +3,7 @@ import { fieldsOf } from '../body.ts';
 import { unescaped } from '../find-values.ts';
 import { jsonIn } from '../hide.ts';
 import { DEEPEST_NESTING, parseAsWritten, parseJson, spellingOf } from '../json.ts';
-import { isForeign, type Kinds } from '../message-kind.ts';
+import type { Kinds } from '../message-kind.ts';
 import { type Named, type View, viewOf } from './view.ts';
 
 /** RabbitMQ and we add these headers to each letter. Their counts, times and IDs would match numbers by accident. */
@@ -50,27 +50,23 @@ function hasWhole(text: string, word: string): boolean {
   return false;
 }
 
-/**
- * Says where a message has all the words, in any case. `data` includes its headers and properties. `unread` means that they are nowhere
- * else, and that we cannot look into its body. Only an exact search passes a title.
- */
+/** Whether a text has all the words, in any case. */
+export function hasWords(text: string | null, { words, isExact }: Wanted): boolean {
+  if (!text) return false;
+  const searched = folded(text);
+  return words.every((word) => (isExact ? hasWhole(searched, folded(word)) : searched.includes(folded(word))));
+}
+
+/** Says where a job has all the words. `data` includes its headers and properties. Only an exact search passes a title. */
 export function matchOf(
   kinds: Kinds,
-  { words, isExact }: Wanted,
+  wanted: Wanted,
   message: Named & { title: string | null; error: string | null; hasData: boolean },
   body: Buffer | undefined,
-): 'title' | 'error' | 'data' | 'unread' | undefined {
-  function isIn(text: string): boolean {
-    const searched = folded(text);
-    return words.every((word) => (isExact ? hasWhole(searched, folded(word)) : searched.includes(folded(word))));
-  }
-  if (message.title && isIn(message.title)) return 'title';
-  const { error, hasData } = message;
-  if (error && isIn(error)) return 'error';
-  if (!hasData || !body) return undefined;
-  const view = viewOf(kinds, message, body, /\d/.test(words.join()) ? parseAsWritten : parseJson);
-  if (isIn(searchedTextsOf(view).join('\n'))) return 'data';
-  // The database has ruled out other messages by their stored text, so counting one would reveal what its hidden body contains.
-  if (!isForeign(kinds, message.kind)) return undefined;
-  return view.body.format === 'json' || 'text' in view.body ? undefined : 'unread';
+): 'title' | 'error' | 'data' | undefined {
+  if (hasWords(message.title, wanted)) return 'title';
+  if (hasWords(message.error, wanted)) return 'error';
+  if (!message.hasData || !body) return undefined;
+  const view = viewOf(kinds, message, body, /\d/.test(wanted.words.join()) ? parseAsWritten : parseJson);
+  return hasWords(searchedTextsOf(view).join('\n'), wanted) ? 'data' : undefined;
 }

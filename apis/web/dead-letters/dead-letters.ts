@@ -2,7 +2,6 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import {
   countLetters,
-  findDeadLetter,
   readDeadLetters,
   readLetterGroups,
   type DeadLetterRow,
@@ -18,7 +17,7 @@ import { abortedOnClose, onDestination, pageOf, readCursor, writeCursor } from '
 import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { registerExport } from './export.ts';
-import { filterFields, ForeignFields, type Reader, resolveLetterFilter, Unread } from './filter.ts';
+import { filterFields, ForeignFields, type Reader, selectLetters, Unread } from './filter.ts';
 import { Preview, readPreviews } from '../desk/letter-content.ts';
 import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
@@ -155,9 +154,9 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
   app.get('/v0/dead-letters/groups', { onRequest, schema: groupsSchema }, async (request, reply) => {
     const { after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (letters, causeKey) => ({ letters: Number(letters), causeKey }));
-    const { filter, counts } = await resolveLetterFilter(asked, await readerOf(request, reply));
-    if (filter === undefined) return { groups: [], next: null };
-    const groups = await onDestination(() => readLetterGroups(pool, filter, limit + 1, place));
+    const { selection, counts } = await selectLetters(asked, await readerOf(request, reply));
+    if (selection === undefined) return { groups: [], next: null };
+    const groups = await onDestination(() => readLetterGroups(pool, selection, limit + 1, place));
     const { page, next } = pageOf(groups, limit, (last) => writeCursor(last.letters, last.causeKey));
     return { groups: page.map((group) => shownGroup(group, kinds)), ...counts, next };
   });
@@ -167,17 +166,9 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order, limit: limit + 1, after: place };
     const reader = await readerOf(request, reply);
-    const { filter, counts } = await resolveLetterFilter(asked, reader, {
-      ...range,
-      only: message_id,
-      looksAhead: true,
-    });
-    if (filter === undefined) return { dead_letters: [], next: null };
-    if (message_id !== undefined) {
-      const letter = await onDestination(() => findDeadLetter(pool, message_id, filter));
-      return { dead_letters: letter === undefined ? [] : await shownLetters([letter], reader), ...counts, next: null };
-    }
-    const letters = await onDestination(() => readDeadLetters(pool, filter, range));
+    const { selection, counts } = await selectLetters(asked, reader, { ...range, only: message_id, looksAhead: true });
+    if (selection === undefined) return { dead_letters: [], next: null };
+    const letters = await onDestination(() => readDeadLetters(pool, selection, range));
     const { page, next } = pageOf(letters, limit, (last) => writeCursor(last.died, last.messageId));
     return { dead_letters: await shownLetters(page, reader), ...counts, next };
   });

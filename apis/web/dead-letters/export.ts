@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer';
 import Type, { type Static } from 'typebox';
-import { findDeadLetter, MAX_SHOWN_BYTES, readDeadLetters } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { MAX_SHOWN_BYTES, readDeadLetters } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { readLetterBodies } from '../../../db/destination/dead-letters/bodies.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { withoutHidden } from '../messages/content.ts';
 import { abortedOnClose, onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
-import { filterFields, resolveLetterFilter, Unread } from './filter.ts';
+import { filterFields, selectLetters, Unread } from './filter.ts';
 import { readSmallDocuments } from '../desk/letter-document.ts';
 import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices } from './letter.ts';
@@ -46,11 +46,9 @@ export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterSe
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order: 'newest', limit: PAGE.letters, after: place } as const;
     const reader = { pool, kinds, readsData: true, signal: abortedOnClose(reply) };
-    const { filter, counts } = await resolveLetterFilter(asked, reader, { ...range, only: id });
-    if (filter === undefined) return { dead_letters: [], next: null };
-    const found = await onDestination(async () =>
-      id === undefined ? readDeadLetters(pool, filter, range) : [(await findDeadLetter(pool, id, filter)) ?? []].flat(),
-    );
+    const { selection, counts } = await selectLetters(asked, reader, { ...range, only: id });
+    if (selection === undefined) return { dead_letters: [], next: null };
+    const found = await onDestination(() => readDeadLetters(pool, selection, range));
     const ids = found.map(({ messageId }) => messageId);
     const bodies = await onDestination(() => readLetterBodies(pool, ids, { each: MAX_SHOWN_BYTES, all: PAGE.bytes }));
     const foreign = found.slice(0, bodies.length).filter(({ queue }) => queue !== undefined);
@@ -67,7 +65,7 @@ export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterSe
     // The next page begins after the last exported letter, so it may meet the unread ones after that again.
     const { counts: passed } =
       last && counts.unread && bodies.length < PAGE.letters
-        ? await resolveLetterFilter(asked, reader, { ...range, limit: bodies.length })
+        ? await selectLetters(asked, reader, { ...range, limit: bodies.length })
         : { counts };
     return { dead_letters: letters, ...passed, next: last ? writeCursor(last.died, last.messageId) : null };
   });

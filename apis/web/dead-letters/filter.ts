@@ -1,17 +1,18 @@
 // The dead-letter filter shared by list routes and operations.
 import Type, { type Static } from 'typebox';
-import type { Condition, DeadLetterFilter, LetterOrder } from '../../../db/destination/dead-letters/dead-letters.ts';
-import { searchLetters } from '../../../db/destination/dead-letters/scan.ts';
-import type { Pool } from '../../../db/pool.ts';
+import type { LetterOrder } from '../../../db/destination/dead-letters/dead-letters.ts';
+import type { Hit } from '../../../db/destination/dead-letters/scan.ts';
+import type { DeadLetterFilter, Selection } from '../../../db/destination/dead-letters/selection.ts';
+import type { SearchContext } from '../../../desk/search/current.ts';
+import { searchSelection } from '../../../desk/search/search.ts';
 import { isPlain } from '../../../messages/failure.ts';
 import { wantedOf } from '../../../messages/fields/search.ts';
 import { readWhere, TESTS, type Where, WhereError } from '../../../messages/fields/where.ts';
 import { DEATHS, type ForeignDeath } from '../../../messages/foreign-death.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
-import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
-import { onDestination } from '../requests.ts';
+import { withinTime } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
 import { FateName } from '../desk/letter-facts.ts';
 import { requireKnownFields } from '../desk/known-fields.ts';
@@ -135,62 +136,54 @@ function readConditions(texts: readonly string[] = []): Where[] {
   }
 }
 
-export interface Reader {
-  pool: Pool;
-  kinds: Kinds;
+/** `signal` is aborted when the client has gone. */
+export interface Reader extends SearchContext {
   readsData: boolean;
-  /** Aborted when the client has gone. */
-  signal: AbortSignal;
 }
 
-/** `counts` has the field `unread` of a response, if that is not 0. */
-type Resolved = { filter: Condition | undefined; counts: { unread?: number } };
+/** With `looksAhead`, the last match only shows that there is another page, so the letters before it are counted with that page. */
+type Page = LetterOrder & { limit: number; only?: string | undefined; looksAhead?: true };
+
+const ADVICE = 'Narrow the search by kind, cause or time.';
+
+async function collect(hits: AsyncIterable<Hit>, most: number, page: Page | undefined) {
+  const matches: string[] = [];
+  let [unread, unreadAtLastMatch] = [0, 0];
+  for await (const { messageId, isUnread } of hits) {
+    if (isUnread) unread += 1;
+    else if (matches.push(messageId) === page?.limit)
+      return { matches, unread: page.looksAhead ? unreadAtLastMatch : unread };
+    else unreadAtLastMatch = unread;
+    if (matches.length > most)
+      throw new ApiError(400, 'TOO_MANY_MATCHES', `More than ${most.toLocaleString('en-US')} letters match. ${ADVICE}`);
+  }
+  return { matches, unread };
+}
 
 /**
- * Like `readLetterFilter`, but also resolves `q` and `where` to the IDs of all their matches, or of those on one `page`. With `looksAhead`,
- * the last match only shows that there is another page, so the letters before it are counted with that page.
+ * Turns the filter of a request into a selection, which is undefined if it can never match. The search finds all its matches, or only
+ * those on one `page`. `counts` has the field `unread` of a response, if that is not 0.
  */
-export async function resolveLetterFilter(
+export async function selectLetters(
   asked: LetterFilter,
-  { pool, kinds, readsData, signal }: Reader,
-  page?: LetterOrder & { limit: number; only?: string | undefined; looksAhead?: true },
-): Promise<Resolved> {
-  const filter = readLetterFilter(asked, kinds);
+  { readsData, ...reader }: Reader,
+  page?: Page,
+): Promise<{ selection: Selection | undefined; counts: { unread?: number } }> {
+  const { q } = asked;
+  const filter = readLetterFilter(asked, reader.kinds);
   const where = readConditions(asked.where);
-  if (!filter || (asked.q === undefined && where.length === 0)) return { filter, counts: {} };
+  const selection = filter && { filter, messageIds: page?.only === undefined ? undefined : [page.only] };
+  if (!selection || (q === undefined && where.length === 0)) return { selection, counts: {} };
   if (where.length > 0 && !readsData)
     throw new ApiError(401, 'NOT_LOGGED_IN', 'A filter by fields reads the bodies of letters. Log in as a viewer.');
-  if (where.length > 0 && !page?.after) await onDestination(() => requireKnownFields(where, filter, { pool, kinds }));
-  const search = { kinds, wanted: asked.q === undefined ? undefined : wantedOf(asked.q), where, readsData };
-  const letters = page?.only
-    ? searchLetters(pool, { ...filter, message_ids: [page.only] }, search, {})
-    : searchLetters(pool, filter, search, page ?? {});
+  if (where.length > 0 && !page?.after) await requireKnownFields(where, { filter }, reader);
+  const search = { kinds: reader.kinds, wanted: q === undefined ? undefined : wantedOf(q), where, readsData };
   const by = where.length > 0 ? 'where' : 'q';
-  const until = performance.now() + responseTimeout(SEARCH_TIME[by]);
-  const advice = 'Narrow the search by kind, cause or time.';
-  const ids: string[] = [];
-  let [unread, unreadAtLastMatch] = [0, 0];
-  await onDestination(async () => {
-    for await (const hit of letters) {
-      if (hit?.isUnread) unread += 1;
-      else if (hit) {
-        if (ids.push(hit.messageId) === page?.limit) {
-          if (page.looksAhead) unread = unreadAtLastMatch;
-          return;
-        }
-        unreadAtLastMatch = unread;
-      }
-      if (ids.length > MAX_MATCHES[by])
-        throw new ApiError(
-          400,
-          'TOO_MANY_MATCHES',
-          `More than ${MAX_MATCHES[by].toLocaleString('en-US')} letters match. ${advice}`,
-        );
-      if (signal.aborted || performance.now() > until)
-        throw new ApiError(503, 'ENDPUT_TOO_SLOW', `There are too many letters to search. ${advice}`);
-    }
-  });
-  return { filter: { ...filter, message_ids: ids }, counts: unread > 0 ? { unread } : {} };
+  const limit = { time: SEARCH_TIME[by], message: `There are too many letters to search. ${ADVICE}` };
+  const { matches, unread } = await withinTime(limit, reader.signal, (signal) =>
+    collect(searchSelection({ ...reader, signal }, selection, search, page), MAX_MATCHES[by], page),
+  );
+  return { selection: { ...selection, search: { q, where, matches } }, counts: unread > 0 ? { unread } : {} };
 }
 
 function readTime(name: string, text: string): string {

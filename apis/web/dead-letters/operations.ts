@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import { askedFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { askedFilter } from '../../../db/destination/dead-letters/selection.ts';
 import {
   countFates,
   FATES,

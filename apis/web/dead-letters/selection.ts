@@ -5,14 +5,13 @@ import { TAKES } from '../../../db/destination/dead-letters/operations.ts';
 import { countLeftOut, findPreview } from '../../../db/destination/dead-letters/previews.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { readWhere } from '../../../messages/fields/where.ts';
 import { type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { onDestination } from '../requests.ts';
 import { Uuid } from '../schemas.ts';
-import { LetterFilter, type Reader, readLetterFilter, resolveLetterFilter } from './filter.ts';
+import { LetterFilter, type Reader, readLetterFilter, selectLetters } from './filter.ts';
 
 export const MAX_IDS = 1_000;
 const MessageIds = Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: MAX_IDS });
@@ -90,16 +89,11 @@ async function readFilter(
   delete filter.state;
   if (again && (filter.cause_key ?? filter.reason))
     throw invalidRequest('Letters that were sent back have no cause or reason. Select them by kind, title or time.');
-  const { q, where } = asked;
-  if ((q ?? where) === undefined) return { selection: { filter }, leftOut: {} };
+  if ((asked.q ?? asked.where) === undefined) return { selection: { filter }, leftOut: {} };
   if (again)
     throw invalidRequest('Letters that were sent back cannot be searched. Select them by kind, title or time.');
-  const found = await resolveLetterFilter({ ...asked, state: TAKES[act] }, reader);
-  const search = {
-    ...(q !== undefined && { q: '…' }),
-    ...(where && { where: where.map((condition) => `${readWhere(condition).field} …`) }),
-  };
-  return { selection: { filter, messageIds: found.filter?.message_ids ?? [], search }, leftOut: found.counts };
+  const { selection, counts } = await selectLetters({ ...asked, state: TAKES[act] }, reader);
+  return { selection: { ...selection, filter }, leftOut: counts };
 }
 
 /** Explains why a command has found no letters. */

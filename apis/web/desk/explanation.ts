@@ -1,11 +1,9 @@
 import pLimit from 'p-limit';
 import Type, { type Static } from 'typebox';
 import { writeWhere } from '../../../messages/fields/where.ts';
-import { follow } from '../../../runtime/abort.ts';
-import { responseTimeout } from '../../../runtime/response-timeout.ts';
-import { ApiError, invalidRequest } from '../../http/errors.ts';
+import { invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { abortedOnClose, onDestination } from '../requests.ts';
+import { abortedOnClose, withinTime } from '../requests.ts';
 import { named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { type CountedGroup, explainLetters, MAX_COUNTED, SAMPLE } from '../../../desk/explain/letters.ts';
@@ -57,15 +55,14 @@ const schema = {
     ...{ queue, queues, cause_key, kind, kinds: ofKinds, source, died_from, died_before },
     exact: Type.Optional(
       Type.Boolean({
-        description: `Counts all letters even if there are more than ${number(MAX_COUNTED)}, which takes longer.`,
+        description: `Counts all dead jobs even if there are more than ${number(MAX_COUNTED)}, which takes longer. The letters of other programs are always counted.`,
       }),
     ),
   }),
   response: { 200: Explanation },
 };
 
-/** In milliseconds. */
-const TIMEOUT = 50_000;
+const LIMIT = { time: 50_000, message: 'Counting these letters takes too long. Select a shorter period.' };
 /** Each explanation holds a sample in memory. */
 const AT_ONCE = 2;
 
@@ -82,22 +79,12 @@ export function registerExplanation(app: HttpServer, { kinds, deskPool: pool, gu
   app.get(
     '/v0/dead-letters/explanation',
     options,
-    async ({ query: { exact, ...asked } }, reply): Promise<Explanation> => {
+    async ({ query: { exact = false, ...asked } }, reply): Promise<Explanation> => {
       const filter = readLetterFilter({ ...asked, state: 'dead' }, kinds);
       if (!filter || (filter.queue ?? filter.queues ?? filter.cause_key) === undefined)
         throw invalidRequest('Name the queue or the cause_key whose letters you want explained.');
-      const { signal } = follow(abortedOnClose(reply), AbortSignal.timeout(responseTimeout(TIMEOUT)));
-      const found = await onDestination(() =>
-        inTurn(() => explainLetters(filter, exact ? 'always' : 'if few', { pool, kinds, signal })).catch(
-          (error: unknown) => {
-            if (!signal.aborted) throw error;
-            throw new ApiError(
-              503,
-              'ENDPUT_TOO_SLOW',
-              'Counting these letters takes too long. Select a shorter period.',
-            );
-          },
-        ),
+      const found = await withinTime(LIMIT, abortedOnClose(reply), (signal) =>
+        inTurn(() => explainLetters({ filter }, exact, { pool, kinds, signal })),
       );
       return {
         ...{ letters: found.letters, recovered: found.recovered, unexplained: found.unexplained, unread: found.unread },

@@ -1,20 +1,25 @@
 // Refuses a condition on a field that no letter has. A misspelled one would select nothing, or with `!=` and `:missing` everything.
 import distance from 'leven';
-import { withBodies } from '../../../db/destination/dead-letters/bodies.ts';
-import type { Condition } from '../../../db/destination/dead-letters/dead-letters.ts';
-import { sampleNewest, scanAllLetters } from '../../../desk/explain/samples.ts';
-import type { Pool } from '../../../db/pool.ts';
+import { scanDeadJobs } from '../../../db/destination/dead-letters/scan.ts';
+import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
+import { sampleAny, type SampledLetter, sampleNewest, withFields } from '../../../desk/explain/samples.ts';
+import { type CurrentFields, readCurrentFields, type SearchContext } from '../../../desk/search/current.ts';
+import { isShownByAnyLetter } from '../../../desk/search/search.ts';
 import { isCredentialName } from '../../../messages/credentials.ts';
-import { fieldsIn, isHiddenBy } from '../../../messages/fields/fields.ts';
-import { type Named, PROPERTY_FIELDS, viewOf } from '../../../messages/fields/view.ts';
+import { type Fields, fieldsIn, isHiddenBy } from '../../../messages/fields/fields.ts';
+import { PROPERTY_FIELDS, viewOf } from '../../../messages/fields/view.ts';
 import type { Where } from '../../../messages/fields/where.ts';
 import { parseJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
+import { follow } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
+import { onDestination } from '../requests.ts';
 
 /** Most fields are among the newest selected letters, which also supply the suggestions. */
 const NEWEST = 50;
+/** If no letter is selected, this many others supply the suggestions. */
+const OTHERS = 1_000;
 const MAX_SUGGESTED = 5_000;
 /** In milliseconds. */
 const SCAN_TIME = 20_000;
@@ -28,55 +33,87 @@ function nearestTo(field: string, names: Iterable<string>): string | undefined {
   return [...names].map((name) => ({ name, cost: costOf(name) })).sort((a, b) => a.cost - b.cost)[0]?.name;
 }
 
-/** The words that the stored JSON has if a letter has this field. */
+/** Lists the words that the stored JSON of a job has if the job has this field. */
 const wordsOf = (field: string): string[] =>
   PROPERTY_FIELDS.includes(field) ? [field.replaceAll('_', '')] : (field.match(/[a-z\d]+/gi) ?? []).slice(1);
+
+function refusalOf(field: string, kinds: Kinds, names: Iterable<string>, isComplete: boolean): ApiError {
+  const quoted = JSON.stringify(field);
+  const isHidden =
+    (field.startsWith('header.') && isCredentialName(field)) ||
+    [...kinds.values()].some(({ hide = [] }) => isHiddenBy(hide, field));
+  if (isHidden) return new ApiError(400, 'FIELD_HIDDEN', `The field ${quoted} is hidden, so it cannot be filtered.`);
+  const nearest = nearestTo(field, names);
+  return new ApiError(
+    400,
+    'FIELD_UNKNOWN',
+    `No letter ${isComplete ? '' : 'that we had time to check '}shows the field ${quoted}.` +
+      `${nearest === undefined ? '' : ` The nearest one is ${JSON.stringify(nearest)}.`} Fields are key, exchange, type, app_id and the other properties, header.NAME and body.PATH.`,
+  );
+}
+
+/** Remembers the names of the fields that we have seen, and which of the wanted ones are not among them. */
+function createNames(wanted: readonly string[]) {
+  const names = {
+    unseen: new Set(wanted),
+    seen: new Set<string>(),
+    hasLetters: false,
+    learn({ values }: Fields): void {
+      names.hasLetters = true;
+      for (const name of values.keys()) {
+        names.unseen.delete(name);
+        if (names.seen.size < MAX_SUGGESTED) names.seen.add(name);
+      }
+    },
+  };
+  return names;
+}
+type Names = ReturnType<typeof createNames>;
+
+/** Looks among the selected letters first, and then among all others. Resolves with the first field that none of them has. */
+async function findUnknown(current: CurrentFields, selection: Selection, names: Names): Promise<string | undefined> {
+  const { pool, kinds, signal } = current;
+  async function learnFrom(sample: readonly SampledLetter[]): Promise<void> {
+    for await (const [, fields] of withFields(current, sample)) {
+      names.learn(fields);
+      if (names.unseen.size === 0) return;
+    }
+  }
+  await learnFrom(await sampleNewest(pool, selection, NEWEST));
+  // Without a selected letter, there is nothing to suggest from. So we then read all jobs, and not only those that may have the field.
+  const isSuggesting = names.seen.size === 0;
+  if (isSuggesting) await learnFrom(await sampleAny(pool, OTHERS));
+  for (const field of names.unseen) {
+    if (await isShownByAnyLetter(current, field)) names.unseen.delete(field);
+    else
+      for await (const scanned of scanDeadJobs(pool, isSuggesting ? [] : wordsOf(field))) {
+        signal.throwIfAborted();
+        if (scanned?.[1]) names.learn(fieldsIn(viewOf(kinds, scanned[0], scanned[1], parseJson)));
+        if (!names.unseen.has(field)) break;
+      }
+    if (names.unseen.has(field)) return field;
+  }
+  return undefined;
+}
 
 /** Rejects with an `ApiError` (400). It does not if we hold no letters at all. */
 export async function requireKnownFields(
   where: readonly Where[],
-  filter: Condition,
-  { pool, kinds }: { pool: Pool; kinds: Kinds },
+  selection: Selection,
+  context: SearchContext,
 ): Promise<void> {
-  const unseen = new Set(where.map(({ field }) => field));
-  const names = new Set<string>();
-  let hasLetters = false;
-  function learnFrom(letter: Named, body: Buffer | undefined): void {
-    if (!body) return;
-    hasLetters = true;
-    for (const name of fieldsIn(viewOf(kinds, letter, body, parseJson)).values.keys()) {
-      unseen.delete(name);
-      if (names.size < MAX_SUGGESTED) names.add(name);
+  const names = createNames(where.map(({ field }) => field));
+  const { signal, release } = follow(context.signal, AbortSignal.timeout(responseTimeout(SCAN_TIME)));
+  const unknown = await onDestination(async () => {
+    try {
+      return await findUnknown(await readCurrentFields({ ...context, signal }), selection, names);
+    } catch (error) {
+      if (error !== signal.reason) throw error;
+      return [...names.unseen][0];
+    } finally {
+      release();
     }
-  }
-
-  for await (const [letter, body] of withBodies(pool, await sampleNewest(pool, filter, NEWEST))) {
-    learnFrom(letter, body);
-    if (unseen.size === 0) return;
-  }
-  const until = performance.now() + responseTimeout(SCAN_TIME);
-  const isHidden = (field: string) =>
-    (field.startsWith('header.') && isCredentialName(field)) ||
-    [...kinds.values()].some(({ hide = [] }) => isHiddenBy(hide, field));
-  // Without a selected letter, there is nothing to suggest from. So we then read all letters, and not only those that may have the field.
-  const isSuggesting = names.size === 0;
-  for (const field of unseen) {
-    let isComplete = true;
-    for await (const scanned of scanAllLetters(pool, kinds, isSuggesting ? [] : wordsOf(field))) {
-      if (scanned) learnFrom(...scanned);
-      isComplete = performance.now() < until;
-      if (!unseen.has(field) || !isComplete) break;
-    }
-    if (!unseen.has(field) || !(hasLetters as boolean)) continue;
-    const quoted = JSON.stringify(field);
-    if (isHidden(field))
-      throw new ApiError(400, 'FIELD_HIDDEN', `The field ${quoted} is hidden, so it cannot be filtered.`);
-    const nearest = nearestTo(field, names);
-    throw new ApiError(
-      400,
-      'FIELD_UNKNOWN',
-      `No letter ${isComplete ? '' : 'that we had time to check '}shows the field ${quoted}.` +
-        `${nearest === undefined ? '' : ` The nearest one is ${JSON.stringify(nearest)}.`} Fields are key, exchange, type, app_id and the other properties, header.NAME and body.PATH.`,
-    );
-  }
+  });
+  if (unknown !== undefined && (names.hasLetters || signal.aborted))
+    throw refusalOf(unknown, context.kinds, names.seen, !signal.aborted);
 }

@@ -122,7 +122,15 @@ test('a search reads small kinds and dead letters first, and continues where it 
             case when n <= 3 or n between 6001 and 6005 then 'old' end
        from generate_series(1, 56000) n`,
   );
-  const search = { words: ['old'], readsData: true, group: undefined, row: { values: [], kinds: [] }, except: [] };
+  const searchFields = () => Promise.reject(new Error('jobs have no stored fields'));
+  const search = {
+    words: ['old'],
+    readsData: true,
+    group: undefined,
+    row: { values: [], kinds: [] },
+    except: [],
+    searchFields,
+  };
   const pages = [];
   let from: Place | undefined;
   do {

@@ -1,6 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { findByShortId, findInGroups, type Found, readFound } from '../../../db/destination/messages/found.ts';
 import { type Place, searchMessages } from '../../../db/destination/messages/search.ts';
+import { searchFields } from '../../../desk/search/search.ts';
 import { titleOf } from '../../../messages/content.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import { textOfKey } from '../../../messages/placement.ts';
@@ -8,7 +9,7 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
 import { isUuid } from '../../../messages/body.ts';
 import { Unread } from '../dead-letters/filter.ts';
-import { onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
+import { abortedOnClose, onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
 import { After, named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { Job, jobOf, PublicState } from './job.ts';
@@ -96,7 +97,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
     return { ofId: isUuid(text) ? [text.toLowerCase()] : ofShortId, ofKey, ofRow, ofGroup };
   }
 
-  app.get('/v0/messages', { onRequest: guard.reading, schema }, async (request): Promise<FoundPage> => {
+  app.get('/v0/messages', { onRequest: guard.reading, schema }, async (request, reply): Promise<FoundPage> => {
     const { kind, state, job_state: jobState, limit } = request.query;
     const asked = plainText('q', request.query.q)?.trim() ?? '';
     const wanted = wantedOf(asked);
@@ -122,6 +123,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
     if (first[0]?.message_id === text.toLowerCase())
       return { messages: first, next: null, searched: 1, keys_searched: mayReadKeys };
 
+    const signal = abortedOnClose(reply);
     const search = {
       ...filter,
       ...wanted,
@@ -129,6 +131,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       group: mayReadKeys ? textOfKey(text) : undefined,
       row,
       except: [...known.keys()],
+      searchFields: (ids: readonly string[]) => searchFields({ pool, kinds, signal }, wanted, ids),
     };
     const { found, next, share, unread } = await onDestination(() =>
       searchMessages(pool, kinds, search, { from, limit: limit - first.length, time: SEARCH_TIME }),

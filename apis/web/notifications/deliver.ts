@@ -1,6 +1,6 @@
 // Delivers the notifications that are queued for a channel.
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
-import type { Condition } from '../../../db/destination/dead-letters/dead-letters.ts';
+import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import { readVirtualHostNames } from '../../../desk/store/origins.ts';
 import {
   type Leased,
@@ -15,7 +15,7 @@ import { backoffDelay, inTime, unlessAborted } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { currentName } from '../by-kind.ts';
-import { explainLetters } from '../../../desk/explain/letters.ts';
+import { findLargestGroup } from '../../../desk/explain/letters.ts';
 import type { Masking } from '../masking.ts';
 import type { WebMetrics } from '../metrics.ts';
 import type { Counted } from './counted.ts';
@@ -110,13 +110,13 @@ function releaseOf(posted: Posted, { failures, rejections }: Queued): Release {
 
 /** Resolves with the fields of the largest group, without their values. The notification must not wait long for them, or fail with them. */
 async function findCommonFields(
-  filter: Condition,
+  selection: Selection,
   { pool, kinds, logger }: Pick<DeliveryContext, 'pool' | 'kinds' | 'logger'>,
 ): Promise<string[] | undefined> {
   const signal = AbortSignal.timeout(EXPLANATION_TIMEOUT);
   try {
-    const { groups } = await unlessAborted(explainLetters(filter, 'never', { pool, kinds, signal }), signal);
-    return groups[0] && [...new Set(groups[0].where.map(({ field }) => field))];
+    const group = await unlessAborted(findLargestGroup(selection, { pool, kinds, signal }), signal);
+    return group && [...new Set(group.where.map(({ field }) => field))];
   } catch (err) {
     logger.warn({ err }, 'a notification lacks what its dead letters have in common');
     return undefined;
@@ -146,7 +146,7 @@ async function readDetails(
     const names = problem.kinds.flatMap((name) => namesFor(name, kinds));
     const example = causeKey === null ? undefined : await findExample(pool, causeKey, names, queues);
     const filter = { state: 'dead', cause_key: causeKey ?? '', kinds: names, queues } as const;
-    const common = example?.death ? await findCommonFields(filter, { pool, kinds, logger }) : undefined;
+    const common = example?.death ? await findCommonFields({ filter }, { pool, kinds, logger }) : undefined;
     return [problem.key, { example, common }] as const;
   });
   return new Map(await Promise.all(examples));

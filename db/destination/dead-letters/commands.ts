@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { NO_GROUP } from '../../../messages/placement.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import { askedFilter } from './dead-letters.ts';
 import { type Action, type Operation, readOperation, TAKES } from './operations.ts';
-import { conditionOfSelection, type Selection } from './selection.ts';
+import { askedFilter, idsOf, recordedFilter, type Selection } from './selection.ts';
+import { conditionOfAction } from './taken.ts';
 import { IS_GIVEN_BACK, lettersOf } from './letters-sql.ts';
 import { tableOf } from '../sinks/table.ts';
 import { writeAudit } from '../access/users.ts';
@@ -31,7 +31,7 @@ export const startOperation = (pool: Pool, command: Command): Promise<Operation 
 
 /** Counts the selected letters by kind, largest first. */
 export function countSelected(client: Pool | PoolClient, command: Command) {
-  const { sql, values } = conditionOfSelection(command.act, command.selection, 1);
+  const { sql, values } = conditionOfAction(command.act, command.selection, 1);
   const text = `select m.kind, count(*)::int as letters from ${lettersOf(command)} m where ${sql} group by 1 order by 2 desc, 1`;
   return rowsOf<{ kind: string; letters: number }>(client, text, values);
 }
@@ -47,7 +47,7 @@ const INSERT = `
 
 async function insertOperation(client: PoolClient, command: Command): Promise<Operation | undefined> {
   const { act, selection, actor, comment, rate, maxDeadShare, body = null, again = false, to = null } = command;
-  const { messageIds, counted } = selection;
+  const { counted } = selection;
   const [clock] = await rowsOf<{ now: string }>(client, 'select clock_timestamp()::text as now');
   const counts = await countSelected(client, command);
   if (counts.length === 0 && act !== 'rebuild') return undefined;
@@ -55,9 +55,9 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   const total = counted?.listed ?? counts.reduce((sum, { letters }) => sum + letters, 0);
   const id = randomUUID();
   const kinds = counts.slice(0, MAX_KINDS).map(({ kind }) => kind);
-  const filter = selection.filter && { ...selection.filter, ...selection.search };
+  const filter = recordedFilter(selection);
   await client.query(INSERT, [
-    ...[id, act, actor, comment, filter && JSON.stringify(filter), messageIds, body, rate, maxDeadShare],
+    ...[id, act, actor, comment, filter && JSON.stringify(filter), idsOf(selection), body, rate, maxDeadShare],
     ...[total, kinds, again, to, counted?.id, clock?.now],
   ]);
   const given = Object.entries({

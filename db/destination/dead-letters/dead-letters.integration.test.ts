@@ -4,14 +4,13 @@ import { createEndput, type TestDatabase } from '../../../test/harness/databases
 import { dead, stored, waiting } from '../../../test/harness/settlements.ts';
 import type { Pool } from '../../pool.ts';
 import {
-  findDeadLetter,
   readDeadLetters,
   readLetterDetails,
   readLetterGroups,
-  type DeadLetterFilter,
   type DeadLetterRow,
   type LetterGroup,
 } from './dead-letters.ts';
+import type { DeadLetterFilter } from './selection.ts';
 import { settle } from '../messages/settle.ts';
 import { createWebPool } from '../pool.ts';
 import { foldTotals } from '../totals.ts';
@@ -75,7 +74,7 @@ function fits(filter: DeadLetterFilter, row: Known): boolean {
 async function readAll(filter: DeadLetterFilter, order: 'newest' | 'oldest', limit: number): Promise<string[]> {
   const all: DeadLetterRow[] = [];
   for (;;) {
-    const page = await readDeadLetters(pool, filter, { order, limit, after: all.at(-1) });
+    const page = await readDeadLetters(pool, { filter }, { order, limit, after: all.at(-1) });
     all.push(...page);
     if (page.length < limit) return all.map(({ messageId }) => messageId);
   }
@@ -83,7 +82,7 @@ async function readAll(filter: DeadLetterFilter, order: 'newest' | 'oldest', lim
 async function readAllGroups(filter: DeadLetterFilter, limit: number): Promise<LetterGroup[]> {
   const all: LetterGroup[] = [];
   for (;;) {
-    const page = await readLetterGroups(pool, filter, limit, all.at(-1));
+    const page = await readLetterGroups(pool, { filter }, limit, all.at(-1));
     all.push(...page);
     if (page.length < limit) return all;
   }
@@ -142,7 +141,10 @@ test.each<[string, (cause: string) => DeadLetterFilter]>([
   expect(await readAll(filter, 'newest', 50)).toEqual(ids.toReversed());
   expect(await readAllGroups(filter, 2)).toMatchObject(groupsOf(fitting));
   const [first] = known;
-  if (first) expect((await findDeadLetter(pool, first.message_id, filter)) !== undefined).toBe(fits(filter, first));
+  if (!first) return;
+  const named = { filter, messageIds: [first.message_id] };
+  const found = await readDeadLetters(pool, named, { order: 'newest', limit: 2, after: undefined });
+  expect(found).toHaveLength(fits(filter, first) ? 1 : 0);
 });
 
 test('a group is named after the common part of its errors', async () => {

@@ -1,78 +1,11 @@
 import { causeOf } from '../../../messages/cause.ts';
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts';
-import { withoutUndefined } from '../../../runtime/options.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { TOTALS_NOW } from '../totals.ts';
-import { type Fate, fateOf, LETTER_FACTS, type LetterFacts } from './fates.ts';
-
-export type LetterState = 'dead' | 'discarded';
-
-/** A dead letter must match every field that is set. The filter is stored as is with each operation. */
-export interface DeadLetterFilter {
-  state?: LetterState;
-  source?: string;
-  /** The name of a kind, followed by its aliases. */
-  kinds?: readonly string[];
-  /** The names and aliases of several kinds. */
-  any_kind?: readonly string[];
-  /** The queue in which another program's letter died. */
-  queue?: string;
-  /** A letter must have died in one of these. */
-  queues?: readonly string[] | undefined;
-  /** How the letter's last send has ended. */
-  fate?: Fate;
-  reason?: DeadLetterReason;
-  cause_key?: string;
-  /** Word prefixes to match in the title. Operations store their filters with this name, and the API calls it `title`. */
-  product?: string;
-  /** `died_from` (inclusive) and `died_before` (exclusive) are ISO 8601 timestamps. */
-  died_from?: string;
-  died_before?: string;
-}
-
-export type Condition = DeadLetterFilter & { message_ids?: readonly string[] | null | undefined };
-
-export const hasTitle = (words: string): string =>
-  `array_to_tsvector(ingestion.words_of(m.title)) @@ ingestion.words_query(${words})`;
-
-const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => string> = {
-  state: (value) => `m.state = ${value}`,
-  source: (value) => `m.source = ${value}`,
-  // Use plain equality for a single kind. With `any`, the index scan would not return rows in `died_at` order.
-  kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
-  any_kind: (value) => `m.kind = any (${value}::text[])`,
-  queue: (value) => `m.died_in = ${value}`,
-  queues: (value) => `m.died_in = any (${value}::text[])`,
-  fate: (value) => `exists (${fateOf('')} and s.state = ${value})`,
-  reason: (value) => `m.reason = ${value}`,
-  cause_key: (value) => `m.cause_key = ${value}::uuid`,
-  product: hasTitle,
-  died_from: (value) => `m.died_at >= ${value}::timestamptz`,
-  died_before: (value) => `m.died_at < ${value}::timestamptz`,
-  message_ids: (value) => `m.message_id = any (${value}::uuid[])`,
-};
-
-export interface LetterCondition {
-  sql: string;
-  values: unknown[];
-  /** The same condition without the title search. Undefined if there is no title search. */
-  withoutWords: string | undefined;
-}
-
-/** Returns a condition on `messages m` with its parameter values. Parameter numbers start at `first`. */
-export function conditionOf(asked: Condition, first: number): LetterCondition {
-  const fields = (Object.keys(CONDITIONS) as (keyof Condition)[]).filter((field) => (asked[field] ?? null) !== null);
-  const conditions = fields.map((field, index) => CONDITIONS[field](`$${first + index}`, asked));
-  const all = (some: string[]) => ['m.died_at is not null', ...some].join(' and ');
-  const words = fields.indexOf('product');
-  return {
-    sql: all(conditions),
-    values: fields.map((field) => asked[field]),
-    withoutWords: words < 0 ? undefined : all(conditions.filter((_, index) => index !== words)),
-  };
-}
+import { LETTER_FACTS, type LetterFacts } from './fates.ts';
+import { conditionOf, type LetterCondition, type LetterState, narrowed, type Selection } from './selection.ts';
 
 /** Search words count as common if they match at least one in this many dead letters. */
 const COMMON = 20;
@@ -95,17 +28,6 @@ export function firstLetters(
   return `with near as materialized (${first(nearest)})
           select * from near where ${isEnough}
            union all (${first(`(select * from ${among(sql)} offset 0) m where not ${isEnough}`)})`;
-}
-
-/** Converts a stored filter to the API's field names. */
-export function askedFilter({
-  product: title,
-  kinds: [kind] = [],
-  any_kind: kinds,
-  queues,
-  ...others
-}: DeadLetterFilter) {
-  return { ...others, ...withoutUndefined({ kind, kinds: kinds && [...kinds], queues: queues && [...queues], title }) };
 }
 
 export interface Death {
@@ -161,10 +83,10 @@ export function pageOfLetters(condition: LetterCondition, order: LetterOrder['or
 
 export async function readDeadLetters(
   pool: Pool,
-  filter: Condition,
+  selection: Selection,
   { order, limit, after }: LetterOrder & { limit: number },
 ): Promise<DeadLetterRow[]> {
-  const condition = conditionOf(filter, 4);
+  const condition = conditionOf(selection, 4);
   const sort = order === 'newest' ? 'desc' : 'asc';
   // The index covers most filters, so rows that do not match are not read.
   return readRows(
@@ -174,16 +96,6 @@ export async function readDeadLetters(
       order by p.died_at ${sort}, p.message_id ${sort}`,
     [after?.died ?? null, after?.messageId ?? null, limit, ...condition.values],
   );
-}
-
-export async function findDeadLetter(
-  pool: Pool,
-  messageId: string,
-  filter: Condition,
-): Promise<DeadLetterRow | undefined> {
-  const { sql, values } = conditionOf(filter, 2);
-  const text = `select ${COLUMNS} from ingestion.messages m where m.message_id = $1::uuid and ${sql}`;
-  return (await readRows(pool, text, [messageId, ...values]))[0];
 }
 
 type LetterCount = Pick<DeadLetterRow, 'kind' | 'source' | 'state' | 'reason'> & { letters: number };
@@ -224,20 +136,16 @@ type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'parts'>;
 /** Largest group first. Uses the precomputed totals, but falls back to counting rows if the filter has a queue, a fate, a time range or a search. */
 export async function readLetterGroups(
   pool: Pool,
-  filter: Condition,
+  selection: Selection,
   limit: number,
   after: GroupPlace | undefined,
 ): Promise<LetterGroup[]> {
-  const isTotal = [
-    filter.queue,
-    filter.queues,
-    filter.fate,
-    filter.product,
-    filter.died_from,
-    filter.died_before,
-    filter.message_ids,
-  ].every((field) => field === undefined);
-  const { sql, values } = conditionOf(filter, 4);
+  const { filter = {}, messageIds, search, counted: time } = selection;
+  const { queue, queues: anyQueue, fate, product, died_from: from, died_before: before } = filter;
+  const isTotal = [queue, anyQueue, fate, product, from, before, messageIds, search, time].every(
+    (part) => part === undefined,
+  );
+  const { sql, values } = conditionOf(selection, 4);
   const counted = isTotal
     ? `select cause_key, source, kind, sum(messages) as letters from ${TOTALS_NOW} m
         where m.cause_key is not null and ${sql.replace('m.died_at is not null', 'true')} group by 1, 2, 3 having sum(messages) > 0`
@@ -250,19 +158,19 @@ export async function readLetterGroups(
       order by sum(letters) desc, cause_key limit $3`,
     [after?.letters ?? null, after?.causeKey ?? null, limit, ...values],
   );
-  const described = await Promise.all(groups.map((group) => describeGroup(pool, group, filter)));
+  const described = await Promise.all(groups.map((group) => describeGroup(pool, group, selection)));
   const found = described.filter((group) => group !== undefined);
   const queues = await countByQueue(
     pool,
     found.flatMap(({ causeKey, death }) => (death ? causeKey : [])),
-    filter,
+    selection,
   );
   return found.map((group) => (group.death ? { ...group, queues: queues.get(group.causeKey) ?? [] } : group));
 }
 
 /** Counts the letters of these causes by the queue in which they died, largest first. */
-export async function countByQueue(pool: Pool, causeKeys: readonly string[], filter: Condition) {
-  const { sql, values } = conditionOf(filter, 2);
+export async function countByQueue(pool: Pool, causeKeys: readonly string[], selection: Selection) {
+  const { sql, values } = conditionOf(selection, 2);
   const text = `
     select cause_key, json_agg(json_build_object('queue', died_in, 'letters', letters) order by letters desc, died_in)
       from (select cause_key, died_in, count(*) as letters from ingestion.messages m
@@ -274,8 +182,8 @@ export async function countByQueue(pool: Pool, causeKeys: readonly string[], fil
 }
 
 /** Returns undefined if the group has become empty since it was counted. */
-async function describeGroup(pool: Pool, group: CountedGroup, filter: Condition): Promise<LetterGroup | undefined> {
-  const condition = conditionOf({ ...filter, cause_key: group.causeKey }, 1);
+async function describeGroup(pool: Pool, group: CountedGroup, selection: Selection): Promise<LetterGroup | undefined> {
+  const condition = conditionOf(narrowed(selection, { cause_key: group.causeKey }), 1);
   const end = (sort: 'asc' | 'desc') => `(${firstLetters(condition, { sort, limit: '1' })})`;
   const text = `select ${COLUMNS}, f.died_at as "firstDiedAt"
                   from ${end('desc')} l join ingestion.messages m using (message_id), ${end('asc')} f`;

@@ -36,7 +36,11 @@ test.each([
   ['a common word', 'mail', [`Mail n${LETTERS}`]],
 ])('a list of the titles with %s reads few letters', async (_, product, titles) => {
   const { result, entries } = await measured((client) =>
-    readDeadLetters(client as unknown as Pool, { product }, { order: 'newest', limit: 1, after: undefined }),
+    readDeadLetters(
+      client as unknown as Pool,
+      { filter: { product } },
+      { order: 'newest', limit: 1, after: undefined },
+    ),
   );
   expect(result.map(({ title }) => title)).toEqual(titles);
   expect(entries).toBeLessThan(LETTERS / 10);

@@ -1,5 +1,6 @@
 import { hasRow, inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import { type DeadLetterFilter, type Death, type LetterState } from './dead-letters.ts';
+import type { Death } from './dead-letters.ts';
+import type { DeadLetterFilter, LetterState } from './selection.ts';
 import { type Fate, HAS_FATE } from './fates.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { writeAudit } from '../access/users.ts';

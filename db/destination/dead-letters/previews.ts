@@ -4,7 +4,8 @@ import { cancelStatement } from '../../cancel.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import type { Command } from './commands.ts';
 import { countUnknownAmong } from './fates.ts';
-import { conditionOfSelection, type Counted, leavesOutUnknownFates } from './selection.ts';
+import { type Counted, narrowed } from './selection.ts';
+import { conditionOfAction, leavesOutUnknownFates } from './taken.ts';
 import { lettersOf } from './letters-sql.ts';
 
 export interface Preview {
@@ -44,7 +45,7 @@ export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSign
 
 async function storePreview(client: PoolClient, command: Selecting): Promise<Preview> {
   const id = randomUUID();
-  const { sql, values } = conditionOfSelection(command.act, command.selection, 2);
+  const { sql, values } = conditionOfAction(command.act, command.selection, 2);
   const { rows } = await client.query<Omit<Preview, 'id'>>(
     `with fitting as materialized (
        select m.source, m.kind, m.cause_key, count(*)::int as count, array_agg(m.message_id) as ids
@@ -86,7 +87,7 @@ export async function findPreview(pool: Pool, id: string): Promise<Counted | und
 
 /** Returns the IDs of up to `limit` dead letters of this kind that the command would select, oldest first. */
 export async function readSelected(pool: Pool, command: Selecting, kind: string, limit: number): Promise<string[]> {
-  const { sql, values } = conditionOfSelection(command.act, command.selection, 2);
+  const { sql, values } = conditionOfAction(command.act, command.selection, 2);
   const text = `select m.message_id from ${lettersOf(command)} m where ${sql} and m.kind = $1 order by m.died_at limit ${limit}`;
   return (await rowsOf<{ message_id: string }>(pool, text, [kind, ...values])).map(({ message_id: id }) => id);
 }
@@ -94,6 +95,6 @@ export async function readSelected(pool: Pool, command: Selecting, kind: string,
 /** Counts the letters that match the command's filter, but are left out because their fate is unknown. */
 export async function countLeftOut(pool: Pool, { act, selection, again }: Selecting): Promise<number> {
   if (again || !leavesOutUnknownFates(act, selection)) return 0;
-  const { filter, messageIds } = selection;
-  return countUnknownAmong(pool, conditionOfSelection(act, { filter: { ...filter, fate: 'unknown' }, messageIds }, 1));
+  const unknown = narrowed({ ...selection, counted: undefined }, { fate: 'unknown' });
+  return countUnknownAmong(pool, conditionOfAction(act, unknown, 1));
 }

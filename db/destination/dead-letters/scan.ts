@@ -1,7 +1,7 @@
-// Searches and filters dead letters by their content. The database only rules out what it can, and `messages/fields` decides.
+// Searches and filters the dead letters of jobs, which have no stored fields. The database only rules out what it can, and Node decides.
 import { fieldsIn, isOfBody, MAX_VALUES } from '../../../messages/fields/fields.ts';
 import { matchOf, type Wanted } from '../../../messages/fields/search.ts';
-import { viewOf } from '../../../messages/fields/view.ts';
+import { type Named, viewOf } from '../../../messages/fields/view.ts';
 import { matcherOf, type Where, wordsOf } from '../../../messages/fields/where.ts';
 import { parseJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -9,16 +9,10 @@ import { type Pool, rowsOf } from '../../pool.ts';
 import { ifMayContain, mayShow } from '../messages/text-filter.ts';
 import { microsecondsOf } from '../scheduler/listed.ts';
 import { SMALL_BODY, withBodies } from './bodies.ts';
-import {
-  type Condition,
-  conditionOf,
-  hasTitle,
-  type LetterOrder,
-  type LetterPlace,
-  pageOfLetters,
-} from './dead-letters.ts';
+import { type LetterOrder, type LetterPlace, pageOfLetters } from './dead-letters.ts';
+import { conditionOf, hasTitle, type Selection } from './selection.ts';
 
-const LETTERS_AT_ONCE = 2_000;
+const JOBS_AT_ONCE = 2_000;
 
 export interface LetterSearch {
   kinds: Kinds;
@@ -28,11 +22,29 @@ export interface LetterSearch {
   readsData: boolean;
 }
 
-interface Candidate extends LetterPlace {
-  kind: string;
+/** `title` and `error` are null unless they may have the words. `hasTitle` means that the title does have them. */
+export interface Described {
   title: string | null;
   error: string | null;
   hasTitle: boolean;
+}
+
+/** Selects `Described` from `messages m`. The parameter `$4` must have the words, separated by spaces. */
+export function describedColumns(wanted: Wanted | undefined): string {
+  if (!wanted) return `null as error, null as title, $4::text = '' as "hasTitle"`;
+  const title = ifMayContain('m.title', wanted.words);
+  return `${ifMayContain('m.error_message', wanted.words)} as error, ${wanted.isExact ? title : 'null'} as title,
+          ${String(!wanted.isExact)} and ${title} is not null and ${hasTitle('$4')} as "hasTitle"`;
+}
+
+/** Numbers the rows of `pageOfLetters` as `n`. */
+export function numbered(page: string, order: LetterOrder['order']): string {
+  const sort = order === 'newest' ? 'desc' : 'asc';
+  return `(select *, row_number() over (order by died_at ${sort}, message_id ${sort}) as n from (${page}) p)`;
+}
+
+interface Candidate extends LetterPlace, Described {
+  kind: string;
   hasData: boolean;
   /** False if the row only marks the end of its page, or is only counted. */
   mayMatch: boolean;
@@ -45,41 +57,31 @@ const MAY_HAVE_TOO_MANY = `octet_length(b.body) > ${2 * MAX_VALUES}`;
 /** Such a body may have no fields, and must then be counted whatever it contains. */
 const MAY_BE_UNREAD = `(${MAY_HAVE_TOO_MANY} or m.reason = 'invalid_message')`;
 
-function statementOf(
-  { kinds, wanted, where, readsData }: LetterSearch,
-  page: string,
-  order: LetterOrder['order'],
-): string {
-  const { words = [], isExact = false } = wanted ?? {};
-  const ofWords = `
-    ${ifMayContain('m.error_message', words)} as error, ${isExact ? ifMayContain('m.title', words) : 'null'} as title,
-    ${String(!isExact)} and ${ifMayContain('m.title', words)} is not null and ${hasTitle('$4')} as "hasTitle",
-    ${readsData ? mayShow(kinds, words) : 'false'} as "hasData"`;
-  const withoutWords = `null as error, null as title, $4::text = '' as "hasTitle", true as "hasData"`;
+function statementOf({ wanted, where, readsData }: LetterSearch, page: string): string {
   const values = wordsOf(where);
-  const mayFit = values.length > 0 ? `(${MAY_BE_UNREAD} or ${mayShow(kinds, values)})` : 'true';
+  const hasData = !wanted || (readsData && mayShow(wanted.words));
+  const mayFit = values.length > 0 ? `(${MAY_BE_UNREAD} or ${mayShow(values)})` : 'true';
   return `
     select "messageId", kind, died, title, error, "hasTitle", "hasData", "isLast", "mayMatch", case when "mayMatch" then body end as body
       from (select *, ("hasTitle" or "hasData" or coalesce(error, title) is not null) and may_fit as "mayMatch" from (
         select message_id as "messageId", m.kind, ${microsecondsOf('p.died_at')} as died, n, n = $3 as "isLast",
-               ${wanted ? ofWords : withoutWords}, ${mayFit} as may_fit, ${SMALL_BODY} as body
-          from (select *, row_number() over (order by (died_at, message_id) ${order === 'newest' ? 'desc' : 'asc'}) as n from (${page}) p) p
-               join ingestion.messages m using (message_id) left join ingestion.message_bodies b using (message_id) offset 0) c) c
+               ${describedColumns(wanted)}, ${String(hasData)} as "hasData", ${mayFit} as may_fit, ${SMALL_BODY} as body
+          from ${page} p join ingestion.messages m using (message_id) left join ingestion.message_bodies b using (message_id) offset 0) c) c
      where "isLast" or "mayMatch" or ${String(!readsData)} order by n`;
 }
 
-/** Yields the letters that may match, with their bodies. Without `readsData`, any letter may. Also yields undefined after each page. */
-export async function* scanLetters(
+/** Yields the jobs that may match, with their bodies. Without `readsData`, any job may. Also yields undefined after each page. */
+export async function* scanJobs(
   pool: Pool,
-  filter: Condition,
+  selection: Selection,
   search: LetterSearch,
   { order = 'newest', after }: Partial<LetterOrder> = {},
 ): AsyncGenerator<[Candidate, Buffer | undefined] | undefined> {
-  const condition = conditionOf(filter, 5);
-  const text = statementOf(search, pageOfLetters(condition, order), order);
+  const condition = conditionOf(selection, 5, ['m.died_in is null']);
+  const text = statementOf(search, numbered(pageOfLetters(condition, order), order));
   const words = search.wanted?.words.join(' ') ?? '';
   function read(place: LetterPlace | undefined): Promise<Candidate[]> {
-    const values = [place?.died, place?.messageId, LETTERS_AT_ONCE, words, ...condition.values];
+    const values = [place?.died, place?.messageId, JOBS_AT_ONCE, words, ...condition.values];
     const reading = rowsOf<Candidate>(pool, text, values);
     // The caller may stop before it awaits this page.
     reading.catch(() => undefined);
@@ -105,38 +107,62 @@ export interface Hit {
   isUnread: boolean;
 }
 
-/** Also yields undefined for each other letter that it has checked, and after each page, so that the caller can give up. */
-export async function* searchLetters(
+/** Also yields undefined for each other job that it has checked, and after each page, so that the caller can give up. */
+export async function* searchJobs(
   pool: Pool,
-  filter: Condition,
+  selection: Selection,
   search: LetterSearch,
   order: Partial<LetterOrder>,
 ): AsyncGenerator<Hit | undefined> {
   const { kinds, wanted, where } = search;
   const [matches, names] = [matcherOf(where), where.map(({ field }) => field)];
 
-  function ofWhere(letter: Candidate, body: Buffer | undefined): 'match' | 'unread' | undefined {
+  function ofWhere(job: Candidate, body: Buffer | undefined): 'match' | 'unread' | undefined {
     if (where.length === 0) return 'match';
     if (!body) return undefined;
-    const fields = fieldsIn(viewOf(kinds, letter, body, parseJson), names);
+    const fields = fieldsIn(viewOf(kinds, job, body, parseJson), names);
     const result = matches(fields);
-    // A letter with a hidden value is not counted. The database has let it through because of that value, which the count would reveal.
+    // A job with a hidden value is not counted. The database has let it through because of that value, which the count would reveal.
     return result ? 'match' : result === undefined && !fields.isBodyRead && names.some(isOfBody) ? 'unread' : undefined;
   }
 
-  function ofWords(letter: Candidate, body: Buffer | undefined) {
-    if (!wanted || letter.hasTitle) return 'match';
-    return matchOf(kinds, wanted, letter, body) ?? (search.readsData ? undefined : 'unread');
+  function ofWords(job: Candidate, body: Buffer | undefined) {
+    if (!wanted || job.hasTitle) return 'match';
+    return matchOf(kinds, wanted, job, body) ?? (search.readsData ? undefined : 'unread');
   }
 
-  for await (const scanned of scanLetters(pool, filter, search, order)) {
+  for await (const scanned of scanJobs(pool, selection, search, order)) {
     if (!scanned) {
       yield undefined;
       continue;
     }
-    const [letter, body] = scanned;
-    const byFields = ofWhere(letter, body);
-    const byWords = byFields && ofWords(letter, body);
-    yield byWords && { messageId: letter.messageId, isUnread: byFields === 'unread' || byWords === 'unread' };
+    const [job, body] = scanned;
+    const byFields = ofWhere(job, body);
+    const byWords = byFields && ofWords(job, body);
+    yield byWords && { messageId: job.messageId, isUnread: byFields === 'unread' || byWords === 'unread' };
+  }
+}
+
+/** Yields all dead and discarded jobs that may have these words in their body. Also yields undefined after each page. */
+export async function* scanDeadJobs(
+  pool: Pool,
+  words: readonly string[],
+): AsyncGenerator<[Named, Buffer | undefined] | undefined> {
+  const text = `
+    select "messageId", kind, "mayMatch", case when "mayMatch" then body end as body, n = $2 as "isLast" from (
+      select message_id as "messageId", m.kind, n, ${SMALL_BODY} as body,
+             m.died_at is not null and ${mayShow(words)} as "mayMatch"
+        from (select *, row_number() over (order by message_id) as n from (
+               select message_id, body from ingestion.message_bodies where message_id > $1 order by message_id limit $2) b) b
+             left join ingestion.messages m using (message_id) offset 0) c
+     where "mayMatch" or n = $2`;
+  type Row = Named & { mayMatch: boolean; isLast: boolean; body: Buffer | null };
+  for (let after: string | undefined = '00000000-0000-0000-0000-000000000000'; after; yield undefined) {
+    const rows: Row[] = await rowsOf<Row>(pool, text, [after, JOBS_AT_ONCE]);
+    after = rows.find(({ isLast }) => isLast)?.messageId;
+    yield* withBodies(
+      pool,
+      rows.filter(({ mayMatch }) => mayMatch),
+    );
   }
 }

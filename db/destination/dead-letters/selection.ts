@@ -1,18 +1,53 @@
-// Turns a selection into SQL. Dry runs, the start of an operation and each of its batches use `conditionOfSelection`, so they cannot disagree.
-import { conditionOf, type DeadLetterFilter, type LetterCondition } from './dead-letters.ts';
-import { HAS_UNKNOWN_FATE } from './fates.ts';
-import { type Action, TAKES } from './operations.ts';
-import { IS_GIVEN_BACK } from './letters-sql.ts';
+// A selection says which dead letters a request is about. Lists, groups, explanations, exports, dry runs and operations all take this
+// value, and only `conditionOf` turns it into SQL, so they cannot disagree.
+import type { Where } from '../../../messages/fields/where.ts';
+import type { DeadLetterReason } from '../../../messages/message.ts';
+import { withoutUndefined } from '../../../runtime/options.ts';
+import { type Fate, fateOf } from './fates.ts';
+
+export type LetterState = 'dead' | 'discarded';
+
+/** A dead letter must match every field that is set. Each operation stores its filter as it is. */
+export interface DeadLetterFilter {
+  state?: LetterState;
+  source?: string;
+  /** The name of a kind, followed by its aliases. */
+  kinds?: readonly string[];
+  /** The names and aliases of several kinds. */
+  any_kind?: readonly string[];
+  /** The queue in which another program's letter died. */
+  queue?: string;
+  /** A letter must have died in one of these. */
+  queues?: readonly string[] | undefined;
+  /** How the letter's last send has ended. */
+  fate?: Fate;
+  reason?: DeadLetterReason;
+  cause_key?: string;
+  /** Word prefixes to match in the title. Operations store their filters with this name, and the API calls it `title`. */
+  product?: string;
+  /** `died_from` (inclusive) and `died_before` (exclusive) are ISO 8601 timestamps. */
+  died_from?: string;
+  died_before?: string;
+}
 
 /** A letter must match every part that is set. */
 export interface Selection {
   /** Undefined if an operator has named the letters by their IDs. */
   filter?: DeadLetterFilter | undefined;
   messageIds?: readonly string[] | undefined;
-  /** Says that `messageIds` are the matches of a search. It is only recorded, and has no values, because they may name a person. */
-  search?: { q?: string; where?: string[] } | undefined;
+  search?: Search | undefined;
   /** Limits the selection to the letters that were counted then, and have not changed since. */
   counted?: Counted | undefined;
+}
+
+/**
+ * The part of a filter that looks into letters. A request evaluates it once, and its other statements use the `matches`. An operation
+ * stores only these, because the values may name a person.
+ */
+export interface Search {
+  q: string | undefined;
+  where: readonly Where[];
+  matches: readonly string[];
 }
 
 /** A row that has the time of a count, and may list its letters. */
@@ -21,7 +56,57 @@ export interface Counted {
   id: string;
   /** How many letters the row lists. Undefined if it has no list. */
   listed: number | undefined;
+  /** If true, a counted letter stays selected when it changes. */
+  includesChanged?: boolean;
 }
+
+/** Returns the selection with these fields set in its filter. */
+export const narrowed = (selection: Selection, filter: DeadLetterFilter): Selection => ({
+  ...selection,
+  filter: { ...selection.filter, ...filter },
+});
+
+/** Returns the IDs to which a selection is limited, if any. A search only has matches among the named letters. */
+export const idsOf = ({ search, messageIds }: Selection): readonly string[] | undefined =>
+  search?.matches ?? messageIds;
+
+/** Returns the filter as operations and the audit log record it: with the fields of its conditions, but without their values. */
+export function recordedFilter({ filter, search }: Selection): DeadLetterFilter | undefined {
+  if (!search) return filter;
+  const q = search.q === undefined ? undefined : '…';
+  const where = search.where.length === 0 ? undefined : search.where.map(({ field }) => `${field} …`);
+  return { ...filter, ...withoutUndefined({ q, where }) };
+}
+
+/** Converts a stored filter to the API's field names. */
+export function askedFilter({
+  product: title,
+  kinds: [kind] = [],
+  any_kind: kinds,
+  queues,
+  ...others
+}: DeadLetterFilter) {
+  return { ...others, ...withoutUndefined({ kind, kinds: kinds && [...kinds], queues: queues && [...queues], title }) };
+}
+
+export const hasTitle = (words: string): string =>
+  `array_to_tsvector(ingestion.words_of(m.title)) @@ ingestion.words_query(${words})`;
+
+const CONDITIONS: Record<keyof DeadLetterFilter, (value: string, filter: DeadLetterFilter) => string> = {
+  state: (value) => `m.state = ${value}`,
+  source: (value) => `m.source = ${value}`,
+  // Use plain equality for a single kind. With `any`, the index scan would not return rows in `died_at` order.
+  kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
+  any_kind: (value) => `m.kind = any (${value}::text[])`,
+  queue: (value) => `m.died_in = ${value}`,
+  queues: (value) => `m.died_in = any (${value}::text[])`,
+  fate: (value) => `exists (${fateOf('')} and s.state = ${value})`,
+  reason: (value) => `m.reason = ${value}`,
+  cause_key: (value) => `m.cause_key = ${value}::uuid`,
+  product: hasTitle,
+  died_from: (value) => `m.died_at >= ${value}::timestamptz`,
+  died_before: (value) => `m.died_at < ${value}::timestamptz`,
+};
 
 const COUNTS = {
   preview: { table: 'ingestion.previews', time: 'counted_at' },
@@ -32,12 +117,11 @@ const COUNTS = {
 const SHORT_LIST = 1_000;
 
 /** Uses subqueries, because with a join, each batch of an operation would scan the index from its start. */
-function wasCounted(act: Action, { by, listed }: Counted, id: string): string[] {
+function wasCounted({ by, listed, includesChanged }: Counted, id: string): string[] {
   const { table, time } = COUNTS[by];
   const read = (value: string) => `(select ${value} from ${table} where id = ${id})`;
   // `died_at` is not enough. Another program's letter can die long before we read it, and one that is restored or not sent keeps its time.
-  // A rebuild does take those that have changed, because it has emptied the queue.
-  const checks = [`m.first_seen_at <= ${read(time)}`, ...(act === 'rebuild' ? [] : [`m.changed_at <= ${read(time)}`])];
+  const checks = [`m.first_seen_at <= ${read(time)}`, ...(includesChanged ? [] : [`m.changed_at <= ${read(time)}`])];
   const indexed = [`m.died_at <= ${read(time)}`];
   if (listed !== undefined && listed <= SHORT_LIST) indexed.push(`m.message_id in ${read('unnest(message_ids)')}`);
   else if (listed !== undefined) {
@@ -49,25 +133,29 @@ function wasCounted(act: Action, { by, listed }: Counted, id: string): string[] 
   return [...indexed, `coalesce(${checks.join(' and ')}, false)`];
 }
 
-/** The service may have processed a letter of unknown fate, so a redrive only takes it by its ID, or with the filter `fate`. */
-export const leavesOutUnknownFates = (act: Action, { filter }: Selection): boolean =>
-  act === 'redrive' && filter !== undefined && filter.fate === undefined;
+export interface LetterCondition {
+  sql: string;
+  values: unknown[];
+  /** The same condition without the title search. Undefined if there is no title search. */
+  withoutWords: string | undefined;
+}
 
-/** Canceled and erased messages must never run, and a letter that was given back would be doubled. */
-const CAN_BE_RESTORED = `coalesce(m.reason, '') not in ('canceled', 'erased') and not (${IS_GIVEN_BACK})`;
-
-/** Returns the condition on `messages m` for the letters that an action takes. Parameter numbers start at `first`. */
-export function conditionOfSelection(act: Action, selection: Selection, first: number): LetterCondition {
-  const { filter, messageIds, counted } = selection;
-  const { sql, values, withoutWords } = conditionOf({ ...filter, message_ids: messageIds, state: TAKES[act] }, first);
-  const others = [
-    ...(act === 'restore' ? [CAN_BE_RESTORED] : []),
-    ...(leavesOutUnknownFates(act, selection) ? [`not ${HAS_UNKNOWN_FATE}`] : []),
-    ...(counted ? wasCounted(act, counted, `$${first + values.length}`) : []),
+/** Returns a condition on `messages m` with its parameter values. Parameter numbers start at `first`. `others` are further conditions. */
+export function conditionOf(selection: Selection, first: number, others: readonly string[] = []): LetterCondition {
+  const { filter = {}, counted } = selection;
+  const values: unknown[] = [];
+  const bind = (value: unknown) => `$${first + values.push(value) - 1}`;
+  const fields = (Object.keys(CONDITIONS) as (keyof DeadLetterFilter)[]).filter(
+    (field) => (filter[field] ?? null) !== null,
+  );
+  const ids = idsOf(selection);
+  const conditions = [
+    ...fields.map((field) => CONDITIONS[field](bind(filter[field]), filter)),
+    ...(ids ? [`m.message_id = any (${bind(ids)}::uuid[])`] : []),
+    ...others,
+    ...(counted ? wasCounted(counted, bind(counted.id)) : []),
   ];
-  return {
-    sql: [sql, ...others].join(' and '),
-    values: counted ? [...values, counted.id] : values,
-    withoutWords: withoutWords && [withoutWords, ...others].join(' and '),
-  };
+  const all = (some: string[]) => ['m.died_at is not null', ...some].join(' and ');
+  const words = fields.indexOf('product');
+  return { sql: all(conditions), values, withoutWords: words < 0 ? undefined : all(conditions.toSpliced(words, 1)) };
 }

@@ -8,7 +8,7 @@ import { TOTALS_NOW } from '../totals.ts';
 import type { Filter } from './found.ts';
 import { readKeptSets } from './kept.ts';
 import { ROW_KEY_TEXT } from './keys.ts';
-import { containing, ifMayContain, isEncoded, mayShow } from './text-filter.ts';
+import { containing, ifMayContain, mayShow } from './text-filter.ts';
 
 export interface Search extends Filter, Wanted {
   /** The title, the error or the data must contain all of these words. An empty list matches every message. */
@@ -18,6 +18,8 @@ export interface Search extends Filter, Wanted {
   /** The row key values to look for, and the kinds whose keys may be searched (default: all). */
   row: { values: readonly string[]; kinds: readonly string[] | undefined };
   except: readonly string[];
+  /** Looks for the words in the stored fields of other programs' letters. The result lacks the letters that do not have them. */
+  searchFields: (messageIds: readonly string[]) => Promise<Map<string, 'match' | 'unread'>>;
 }
 
 /** A cursor. `at` and `id` are those of `find_jobs`, or a page and an item of the table. They are empty at the start of a stage. */
@@ -89,7 +91,7 @@ async function listedChunk(pool: Pool, { kinds, jobState }: Stage, { at, id }: P
   const text = 'select at::text, id from ingestion.find_jobs($1, $2, null, $3, $4, $5)';
   const rows = await rowsOf<Pick<Place, 'at' | 'id'>>(pool, text, [kinds, jobState, most, at || null, id || null]);
   return {
-    sql: `select i.id as message_id, kind, coalesce(state, 'waiting') as state, group_key, row_key, error_message, n, i.at, i.id::text,
+    sql: `select i.id as message_id, kind, coalesce(state, 'waiting') as state, group_key, row_key, error_message, died_in, n, i.at, i.id::text,
                  case when state is null then (select title from ingestion.running where message_id = i.id) else title end as title
             from unnest($1::uuid[], $2::text[]) with ordinality as i (id, at, n) left join ingestion.messages on message_id = i.id
            where kind is null or kind = any ($3)`,
@@ -120,7 +122,7 @@ interface Candidate extends Pick<Place, 'at' | 'id'> {
   title: string | null;
   error: string | null;
   hasData: boolean;
-  isEncoded: boolean | null;
+  hasFields: boolean;
 }
 
 /** Reads the messages of a chunk that match, or whose error or data may. `keeping` lists the kinds that have kept data. */
@@ -128,7 +130,7 @@ function readCandidates(
   pool: Pool,
   chunk: Chunk,
   search: Search,
-  { kinds, stage, isScan, keeping }: { kinds: Kinds; stage: Stage; isScan: boolean; keeping: string[] },
+  { stage, isScan, keeping }: { stage: Stage; isScan: boolean; keeping: string[] },
 ) {
   const { state, words, isExact, group, row, except, readsData } = search;
   const matched = `case
@@ -140,14 +142,15 @@ function readCandidates(
   const title = isExact ? 'case when m.title ilike all ($4) then m.title end' : 'null';
   const isOpen = `m.state not in ('stored', 'deleted')`;
   const hasData = `($9 and (${isOpen} or m.kind = any ($10))
-    and (select octet_length(body) > ${LARGE_BODY} or ${mayShow(kinds, words)} from ingestion.message_bodies b where message_id = m.message_id)
+    and (select octet_length(body) > ${LARGE_BODY} or ${mayShow(words)} from ingestion.message_bodies b where message_id = m.message_id)
     and (${isOpen} or exists (select from ingestion.kept_data where message_id = m.message_id offset 0)))`;
+  const hasFields = '($9 and m.died_in is not null)';
   return rowsOf<Candidate>(
     pool,
     `select message_id as "messageId", kind, at, id, ${matched} as matched, ${title} as title, ${error} as error, ${hasData} as "hasData",
-            (select ${isEncoded(kinds)} from ingestion.message_bodies b where message_id = m.message_id) as "isEncoded" from (${chunk.sql}) m
+            ${hasFields} as "hasFields" from (${chunk.sql}) m
       where ($11::text is null or m.state = $11) and ${stage.skipsDead ? `m.state <> 'dead'` : 'true'} and message_id <> all ($12::uuid[])
-        and (coalesce(${matched}, ${title}, ${error}) is not null or ${hasData}) order by n ${isScan ? 'desc' : 'asc'}`,
+        and (coalesce(${matched}, ${title}, ${error}) is not null or ${hasFields} or ${hasData}) order by n ${isScan ? 'desc' : 'asc'}`,
     [
       ...chunk.values,
       ...[
@@ -164,7 +167,7 @@ function readCandidates(
 
 /**
  * Searches until `limit` messages are found or about `time` ms have passed. Always makes progress unless `limit` is 0. It only stops at a
- * match, a large or encoded body or the end of a chunk, so `next` never points at a message because of a hidden value. `unread` counts the
+ * match, a large or unreadable body or the end of a chunk, so `next` never points at a message because of a hidden value. `unread` counts the
  * other letters up to there into whose body we cannot look.
  */
 export async function searchMessages(
@@ -185,13 +188,16 @@ export async function searchMessages(
     const chunk = await (isScan
       ? scannedChunk(pool, stage, place, total)
       : listedChunk(pool, stage, place, isList ? limit + 1 : AT_ONCE.messages));
-    const candidates = await readCandidates(pool, chunk, search, { kinds, stage, isScan, keeping });
+    const candidates = await readCandidates(pool, chunk, search, { stage, isScan, keeping });
+    const letters = candidates.filter(({ hasFields, matched }) => hasFields && !matched);
+    const inFields =
+      letters.length > 0 ? await search.searchFields(letters.map(({ messageId }) => messageId)) : undefined;
     let last = place;
-    for await (const [one, body] of withBodies(pool, candidates, ({ matched }) => !matched)) {
-      const result = one.matched ?? matchOf(kinds, search, one, body);
-      const matched = result === 'unread' ? undefined : result;
-      if (result === 'unread') unread += 1;
-      if (!matched && !(one.hasData && body && (body.length > LARGE_BODY || one.isEncoded))) continue;
+    for await (const [one, body] of withBodies(pool, candidates, ({ matched, hasFields }) => !matched && !hasFields)) {
+      const verdict = inFields?.get(one.messageId);
+      const matched = one.matched ?? matchOf(kinds, search, one, body) ?? (verdict === 'match' ? 'data' : undefined);
+      if (!matched && verdict === 'unread') unread += 1;
+      else if (!matched && !(one.hasData && body && body.length > LARGE_BODY)) continue;
       if (matched && found.size === limit) return last;
       if (matched) found.set(one.messageId, matched);
       last = { ...place, at: one.at, id: one.id };

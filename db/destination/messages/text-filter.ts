@@ -1,7 +1,6 @@
 // Lets the database rule out the bodies and errors that cannot contain some words. It knows neither JSON nor `hide`, so `matchOf` decides.
 import pg from 'pg';
 import { escapeUnicode } from '../../../messages/failure.ts';
-import { type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
 
 export const containing = (text: string): string => `%${text.replace(/[\\%_]/g, '\\$&')}%`;
 
@@ -23,24 +22,8 @@ function mayContain(bytes: string, words: readonly string[]): string {
   return `(select ${conditions.join(' and ')} or ${hasEscapedLetter} from (select lower(encode(${bytes}, 'escape') collate "C") as t offset 0) t)`;
 }
 
-const listOf = (texts: readonly string[]) => `array[${texts.map((text) => pg.escapeLiteral(text)).join()}]::text[]`;
-
-/** SQL condition on `messages m` and `message_bodies b`: this is another program's letter, and the stored JSON lacks the text of its body. */
-export function isEncoded(kinds: Kinds): string {
-  const names = namesOfForeign(kinds);
-  if (names.length === 0) return 'false';
-  const decoding = names.filter((name) => kinds.get(name)?.sendsBack?.hasDecoder);
-  // In an envelope, the data directly follows the ID and the origin.
-  const lacksData = `position('},"data":' in substring(b.body for 160)) = 0`;
-  // This process may not have heard of a new virtual host yet.
-  const isAmong = (some: readonly string[]) =>
-    `(m.kind = any (${listOf(some)}) or split_part(m.kind, '@', 1) = any (${listOf(some)}))`;
-  return `(${isAmong(decoding)} or ${isAmong(names)} and ${lacksData})`;
-}
-
-/** SQL condition on `messages m` and `message_bodies b`: what the desk shows of this message may contain all the words. */
-export const mayShow = (kinds: Kinds, words: readonly string[]): string =>
-  `(${isEncoded(kinds)} or ${mayContain('b.body', words)})`;
+/** SQL condition on `message_bodies b`: what the dashboard shows of this job may contain all the words. */
+export const mayShow = (words: readonly string[]): string => mayContain('b.body', words);
 
 /** SQL for a text column, or null if it cannot contain the words. */
 export const ifMayContain = (column: string, words: readonly string[]): string =>

@@ -186,6 +186,6 @@ export async function findExample(
       from (${end('desc')} union all ${end('asc')}) m where kind = any ($2::text[]) limit 1`;
   const [example] = await rowsOf<Example>(pool, text, [causeKey, kinds, queues]);
   if (!example?.death) return example;
-  const counts = await countByQueue(pool, [causeKey], { state: 'dead', kinds, queues });
+  const counts = await countByQueue(pool, [causeKey], { filter: { state: 'dead', kinds, queues } });
   return { ...example, queues: counts.get(causeKey) };
 }
