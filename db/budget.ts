@@ -33,7 +33,7 @@ export interface Share {
  * Work under a `lock` may be slow, so it must leave connections for requests. An `outer` transaction stays open during single statements
  * and writes to the attempt log, and would deadlock if both connections came from one share.
  */
-export type Role = 'lock' | 'outer';
+export type Role = 'lock' | 'outer' | 'send';
 
 export interface Budget {
   connections: ReturnType<typeof createConnections>;

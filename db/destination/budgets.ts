@@ -41,7 +41,7 @@ export function consumerShares(wanted: Size) {
   const lanes = limit(forLanes, (size) => Math.max(2, Math.ceil(forLanes(size) / 3)));
   const userLimit = () => limit(forUsers, (size) => Math.ceil(forUsers(size) / 3));
   const [queries, stores] = [userLimit(), userLimit()];
-  budget.roles = { outer: share(1, lanes) };
+  budget.roles = { outer: share(1, lanes), send: share(CONNECTIONS, lanes) };
   return {
     own: share((size) => partOf(size, 4, CONNECTIONS)),
     listen: share(listeners),

@@ -1,6 +1,5 @@
 // Locks for work that spans several transactions. A lock is a row that expires, so it occupies no connection and works behind a pooler.
 import { randomUUID } from 'node:crypto';
-import type { Query } from '../../messages/steps.ts';
 import { pause } from '../../runtime/abort.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient } from '../pool.ts';
@@ -74,9 +73,9 @@ export async function withLock<T>(pool: Pool, name: string, work: (lock: Lock) =
   }
 }
 
-/** Like `withLock`, for a handler whose work takes less than `duration` milliseconds. The lock is not renewed. */
-export async function withBriefLock<T>(query: Query, name: string, duration: number, work: () => Promise<T>) {
+/** Like `withLock`, for work that takes less than `duration` milliseconds. The lock is not renewed. */
+export async function withBriefLock<T>(pool: Pool, name: string, duration: number, work: () => Promise<T>) {
   const own = [name, randomUUID()];
-  if ((await query(TAKE, [...own, duration])).length === 0) return undefined;
-  return work().finally(() => query(RELEASE, own).catch(() => undefined));
+  if (!(await hasRow(pool, TAKE, [...own, duration]))) return undefined;
+  return work().finally(() => pool.query(RELEASE, own).catch(() => undefined));
 }

@@ -23,7 +23,6 @@ export function createBatchStore({ kind, queue }: ReadQueue, context: DeskContex
       survey: surveyor.last().survey,
       pool: context.pool,
       policy,
-      context,
     });
     await batch.confirm();
     origin.books?.receipts.noteAcknowledgment();

@@ -1,6 +1,6 @@
 // Decides whether a delivery from a dead-letter queue is new or matches a known dead letter.
-import type { LetterHashes, SentLetter } from '../store/sent-back.ts';
-import type { KeptMessage } from '../../messages/message.ts';
+import type { LetterHashes } from '../letter.ts';
+import type { KnownLetter } from '../store/lookalikes.ts';
 import type { Death } from './death.ts';
 
 export interface Seen {
@@ -16,17 +16,16 @@ export interface Seen {
   isFirstDelivery?: boolean;
 }
 
-export type Candidate = SentLetter & { row: Pick<KeptMessage, 'state' | 'cycle' | 'progress' | 'isErased'> };
+export type Candidate = Omit<KnownLetter, 'source' | 'row'> & { row: Omit<KnownLetter['row'], 'attempt'> };
 
 /** Undefined means the delivery should be stored under its own ID. An ID conflict then catches any duplicate. */
 export type Verdict<Letter> = { is: 'dead again' | 'duplicate'; letter: Letter } | undefined;
 
-/** Whether a dead letter was sent back and has not failed since. `progress` is set after the send step and cleared on the next failure. */
+/** Whether a dead letter was sent back and has not failed since. */
 const isSentBack = ({ cycle, row, isUnknown }: Candidate): boolean =>
   isUnknown === true ||
   row.state === 'stored' ||
   row.isErased === true ||
-  row.progress !== undefined ||
   (row.state === 'waiting' && cycle === row.cycle);
 
 const isWatched = (letter: Candidate): boolean =>

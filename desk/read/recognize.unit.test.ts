@@ -4,7 +4,7 @@ import { type Candidate, recognize, type Seen } from './recognize.ts';
 const hashes = { body: 'body', id: 'id', death: 'first' };
 const letter = (state: Candidate['row']['state'], cycle = 2): Candidate => ({
   ...{ messageId: 'letter', cycle: 2, hashes, route: { queue: 'work' } },
-  row: { state, cycle, progress: undefined },
+  row: { state, cycle },
 });
 const seen: Seen = {
   hashes: { ...hashes, death: 'second' },
@@ -16,7 +16,7 @@ const elsewhere = { death: { queue: 'other', hasTime: true } };
 const unmarked = { mark: undefined };
 
 test.each<[string, Partial<Seen>, Candidate, string | undefined]>([
-  ['before its attempt is settled', {}, letter('waiting'), 'dead again'],
+  ['before the broker has confirmed it', {}, letter('waiting'), 'dead again'],
   ['after it was stored', {}, letter('stored'), 'dead again'],
   ['a second time', {}, letter('dead'), 'duplicate'],
   ['a second time, while the next redrive waits', {}, letter('waiting', 3), 'duplicate'],

@@ -1,6 +1,5 @@
 // Decides whether a death leads to an automatic retry. A retry is a delayed redrive, so its cycle counts the deaths.
-import { RECENT } from '../store/retried.ts';
-import type { LetterRetry } from '../../messages/incoming.ts';
+import { RECENT } from '../store/lookalikes.ts';
 import type { NotRetried } from '../../messages/letter-facts.ts';
 import { delayBefore, type RetryPolicy } from '../../messages/retries.ts';
 import type { Death } from './death.ts';
@@ -16,6 +15,9 @@ export interface Past {
   /** Set if it has no ID, and may be a letter that we had stored before its delivery was repeated. */
   isIndistinct?: boolean;
 }
+
+/** Death number n begins cycle n. `delay` is in milliseconds. */
+type LetterRetry = Record<'cycle' | 'delay', number>;
 
 /** `why` is missing if the history already shows the reason. */
 export type Decision = { retry: LetterRetry; why?: undefined } | { retry?: undefined; why?: NotRetried | undefined };

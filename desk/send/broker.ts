@@ -1,9 +1,9 @@
 // The connection through which dead letters return to their queues, and what we know about their broker.
 import type { VirtualHost } from '../store/origins.ts';
-import { Unavailable } from '../../messages/failure.ts';
+import { textOf, Unavailable } from '../../messages/failure.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../rabbitmq/connection.ts';
 import type { BrokerSettings } from '../../rabbitmq/declare.ts';
-import { hazard } from '../../rabbitmq/hazards/hazard.ts';
+import { type Hazard, hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { findMissingToRoute, findMissingToWrite } from '../../rabbitmq/permissions.ts';
 import { joinProperties, type SplitProperties } from '../../rabbitmq/raw-properties.ts';
 import { reconnecting } from '../../rabbitmq/reconnect.ts';
@@ -20,21 +20,27 @@ import { type Changes, propertiesFor } from './properties.ts';
 import { createPublisher, publishAsUser, type Publisher, refusalOf } from './publish.ts';
 import { bindRedriveExchange, patternOf, type RedriveExchange } from '../../rabbitmq/redrive-exchange.ts';
 import { type Lookups, nameOf, type Plan, type Through } from './route.ts';
-import { missingQueue } from './target.ts';
-import type { Answer } from './transmit.ts';
+import { missingQueue, type Refused } from './target.ts';
+
+/**
+ * The broker's answer to a publication. `warning` describes a change that we had to make to it. After an `error`, it may or may not be in
+ * its queue.
+ */
+export type Answer = { isConfirmed: true; warning?: string } | Refused | { waitsFor: Hazard } | { error: unknown };
 
 export interface Outgoing {
+  plan: Plan;
   properties: SplitProperties;
   body: Buffer;
   changes: Omit<Changes, 'keepsUser'>;
 }
 
-/** These share one deadline, and reject with `Unavailable` once it has passed. Only letters that are in flight get a little longer. */
+/** The lookups share one deadline, and reject with `Unavailable` once it has passed. */
 export interface Broker extends Lookups {
   /** Counts that began before `since`, a value of `performance.now()`, are not reused. */
   depthOf: (queue: string, since?: number) => Promise<Counted>;
-  /** Resolves with an answer for each letter, and never rejects. */
-  send: (plan: Plan, letters: readonly Outgoing[]) => Promise<Answer[]>;
+  /** Resolves with an answer for each letter, and never rejects. It waits for as long as the connection lasts. */
+  send: (letters: readonly Outgoing[]) => Promise<Answer[]>;
   /** Whether our connection leads to this virtual host. */
   isAt: (host: VirtualHost) => Promise<boolean>;
   deadline: number;
@@ -48,7 +54,7 @@ interface Session {
   cache?: ReturnType<typeof cacheOf>;
 }
 
-/** The connection's idle timeout, in milliseconds. Redrives are rare, and handlers have no shutdown hook to close the connection. */
+/** The connection's idle timeout, in milliseconds. Sends are rare, so we don't keep it open between them. */
 const LINGER = 2_000;
 /** How long a survey and the counts of a queue are reused, in milliseconds. */
 const SURVEY_INTERVAL = 2_000;
@@ -84,7 +90,7 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
         if (!session.cache || session.cache.since < validSince) session.cache = cacheOf(session.connection);
         return { result: await work(session.cache, session) };
       });
-      const done = await inTime(working, Math.max(0, deadline - performance.now()));
+      const done = await (deadline === Infinity ? working : inTime(working, Math.max(0, deadline - performance.now())));
       if (done === undefined) throw new Error(`it did not answer within ${timeout} ms`);
       if (done === 'blocked') throw new Error('it blocks publishing because of a memory or disk alarm');
       return done.result;
@@ -103,9 +109,14 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
       avoided.clear();
       permitted.clear();
     },
+    /** Never rejects. */
+    close(): Promise<void> {
+      clearTimeout(idle);
+      return sessions.close();
+    },
     /** Returns the broker operations for one batch of letters. */
-    async begin(startedAt = performance.now()): Promise<Broker> {
-      const deadline = startedAt + timeout;
+    async begin(): Promise<Broker> {
+      const deadline = performance.now() + timeout;
       const found = await request(deadline, () => surveyor.read(validSince, SURVEY_INTERVAL));
       // An old survey would be wrong about consumers and bindings, and we are more cautious without one.
       const view = found.error === undefined ? found : { error: found.error };
@@ -125,19 +136,23 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
           return missing;
         },
         isAt: (host) => request(deadline, (cache) => cache.isAt(host)),
-        async send(plan, letters) {
-          if (performance.now() >= deadline) return letters.map(() => TOO_LATE);
+        async send(letters) {
           const answers: Answer[] = [];
+          const sending = { hasBegun: false };
           const sendAll = async (cache: Cache, session: Session) => {
-            const sendOne = await prepare(session, cache, plan, avoided);
-            // Wait for all answers, because a letter that the broker has confirmed must not be sent again.
-            const ends = await Promise.allSettled(letters.map(async (one, n) => (answers[n] = await sendOne(one))));
+            const plans = [...new Set(letters.map(({ plan }) => plan))];
+            const senders = new Map<Plan, Awaited<ReturnType<typeof prepare>>>();
+            for (const plan of plans) senders.set(plan, await prepare(session, cache, plan, avoided));
+            sending.hasBegun = true;
+            // We wait for all answers, because a letter that the broker has confirmed must not be sent again.
+            const ends = await Promise.allSettled(
+              letters.map(async (one, n) => (answers[n] = (await senders.get(one.plan)?.(one)) as Answer)),
+            );
             for (const end of ends) if (end.status === 'rejected') throw end.reason;
           };
-          // A slow database may have used up most of the time, and a confirmation that we miss makes a letter go out again.
-          const end = Math.max(deadline, performance.now() + timeout / 4);
-          const error: unknown = await request(end, sendAll).catch((cause: unknown) => cause);
-          return letters.map((_, n) => answers[n] ?? { error });
+          const error: unknown = await request(Infinity, sendAll).catch((cause: unknown) => cause);
+          const unanswered = sending.hasBegun ? { error } : waitFor(textOf(error), 'Letters continue once it is back');
+          return letters.map((_, n) => answers[n] ?? unanswered);
         },
       };
     },
@@ -225,8 +240,6 @@ async function prepare(
 const CONFIRMED = { isConfirmed: true } as const;
 
 const waitFor = (text: string, remedy: string): Answer => ({ waitsFor: hazard('wait', text, remedy) });
-
-const TOO_LATE = waitFor('the database or the broker answers too slowly', 'Letters continue once both answer in time');
 
 const withoutUser = (user = '') =>
   `its user_id ${user} is now in a header. To keep it, give our RabbitMQ user the tag impersonator`;

@@ -1,100 +1,150 @@
-// Publishes letters along their plan, as their service should receive them.
-import type { NewSend } from '../store/sends.ts';
-import type { LetterHashes } from '../letter.ts';
-import type { SendingBack } from '../../messages/from.ts';
-import { retentionOf } from '../../messages/retention.ts';
-import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
+// Claims sends, publishes their letters, and records the broker's answers. A letter that the broker has confirmed is never published again
+// while this process lives, however long the database takes to record that.
+import type { Pool } from '../../db/pool.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
+import { type Hazard, hazard } from '../../rabbitmq/hazards/hazard.ts';
 import { SHORT_TTL } from '../../rabbitmq/hazards/sending.ts';
-import { hashOfQueue, type ReadQueue } from '../../rabbitmq/foreign/queue.ts';
-import type { StoredLetter } from '../letter.ts';
-import { contentHashesOf, writeMark } from '../read/identity.ts';
+import { inTime } from '../../runtime/abort.ts';
+import { retry } from '../../runtime/keep-running.ts';
+import type { DeskContext } from '../context.ts';
+import { reportSent } from '../events.ts';
 import { messageOfLetter, propertiesOfLetter } from '../frameworks/message.ts';
-import { lastDeathOf } from '../read/death.ts';
-import type { Batch } from './batch.ts';
-import type { Outgoing } from './broker.ts';
-import { type Due, NOT_DUE, sendOf } from './due.ts';
-import { CHECK_SERVICE } from './failed.ts';
+import { writeMark } from '../read/identity.ts';
+import { sendersOf } from '../read/progress.ts';
+import { type Backlog, type Claim, claimSends, confirmSends, withdrawSends } from '../store/due-sends.ts';
+import { findQueueIds } from '../store/queues.ts';
+import { CHECK_SERVICE } from '../store/sends.ts';
+import type { Answer, Broker, Outgoing } from './broker.ts';
+import type { Refusal } from './failed.ts';
+import { obstacleOf, type Planned } from './planning.ts';
 import { bodyFor } from './properties.ts';
-import type { Plan } from './route.ts';
 import { detourOf, isTakenInTime, mayHaveExpired } from './timing.ts';
-import { transmit } from './transmit.ts';
+import { noteWait } from './waits.ts';
 
-/** How long a dead letter can be resent, in milliseconds. The kind's `keep.stored` overrides this. */
-const DEFAULT_KEEP = 7 * 24 * 3_600_000;
+export interface Dispatched {
+  /** The number of letters that the broker has confirmed. */
+  sent: number;
+  refusals: Refusal[];
+  /** These letters have to wait for `obstacle`. */
+  left: Planned[];
+  obstacle: Hazard | undefined;
+}
 
-/** The stored hashes describe the letter as it arrived, and an edit may have changed it since. */
-const currentHashesOf = (letter: StoredLetter): LetterHashes => ({
-  ...letter.death.hashes,
-  ...contentHashesOf(messageOfLetter(letter), propertiesOfLetter(letter).messageId),
-});
+/** Rejects with `Unavailable` if the connection to the broker was lost. */
+export type Dispatch = (backlog: Backlog, letters: readonly Planned[], broker: Broker) => Promise<Dispatched>;
 
-export type Dispatch = ReturnType<typeof createDispatch>;
+/** If a claim takes longer than this many milliseconds, our lock may have expired, and another consumer may be sending the letters. */
+const SLOW_CLAIM = 10_000;
+const TOO_SLOW = hazard('wait', 'the database answers too slowly', 'Letters continue once it answers in time');
+/** We show that we wait for the broker's confirmations after this many milliseconds. */
+const SLOW_CONFIRMATION = 5_000;
+const UNCONFIRMED = 'RabbitMQ has not confirmed the last letters yet. Check whether it has a memory or disk alarm';
 
-export function createDispatch({ kind, queue: own }: ReadQueue, { watch, errorHeader }: SendingBack) {
-  const { keep } = kind;
-  const hasOwnKeep = keep === 'forever' || keep?.stored !== undefined;
-  const keepFor = watch + (hasOwnKeep ? retentionOf(new Map(), kind).stored : DEFAULT_KEEP);
+const dropsAfterOf = ({ plan }: Planned): number =>
+  plan.hazards.reduce((shortest, { dropsAfter = Infinity }) => Math.min(shortest, dropsAfter), Infinity);
 
-  function outgoingOf({ letter, origin, standing }: Due, { route }: Plan): Outgoing {
-    const mark = writeMark(standing.messageId, standing.cycle);
+export function createDispatch(kind: AnyKind, pool: Pool, context: DeskContext): Dispatch {
+  const { logger, cutOff } = context;
+  const errorHeader = kind.sendsBack?.errorHeader;
+
+  function outgoingOf({ messageId, cycle, origin, letter, plan }: Planned): Outgoing {
+    const mark = writeMark(messageId, cycle);
     const message = messageOfLetter(letter);
     const keepsCounters = origin === 'retry';
     return {
+      plan,
       properties: propertiesOfLetter(letter),
       body: bodyFor({ message, mark, keepsCounters }),
-      changes: { message, mark, cc: route.cc, expiration: letter.death.expiration, errorHeader, keepsCounters },
+      changes: { message, mark, cc: plan.route.cc, expiration: letter.death.expiration, errorHeader, keepsCounters },
     };
   }
 
-  /** Deals with each letter according to the broker's answer. Resolves with the hazard for which further letters have to wait, if any. */
-  return async (batch: Batch, letters: readonly Due[], plan: Plan): Promise<Hazard | undefined> => {
-    const { query, broker } = batch;
-    const { route, hazards, deadLetterQueue } = plan;
-    const { queue } = route;
-    const dropsAfter = Math.min(...hazards.map((one) => one.dropsAfter ?? Infinity));
-    // These letters may return without our header, and this hash puts them into the index by which we then find them.
-    const mayLoseMark = ({ origin, letter: { headers = {} } }: Due) =>
-      origin === 'retry' || lastDeathOf(headers)?.queue !== queue;
-    const needsHash = kind.sendsBack?.retries !== undefined || letters.some(mayLoseMark);
-    const queueHash = needsHash ? hashOfQueue(own, queue) : undefined;
-    const sends = letters.map((due): NewSend & { due: Due } => ({
-      ...sendOf(due, queue, deadLetterQueue),
-      due,
-      identity: { messageId: due.standing.messageId, hashes: currentHashesOf(due.letter), route, queueHash },
-      canaryDetour: due.standing.isCanary ? detourOf(due.letter, queue, broker.view.survey) : undefined,
-      dropsAfter: dropsAfter >= SHORT_TTL && dropsAfter < Infinity ? dropsAfter : undefined,
+  async function claimsOf({ operation, queue }: Backlog, letters: readonly Planned[], { view }: Broker) {
+    const deadLetterQueues = letters.flatMap(({ plan }) => plan.deadLetterQueue ?? []);
+    const idOf = await findQueueIds(pool, kind.name, deadLetterQueues);
+    return letters.map((send): Planned & Claim => {
+      const { route, deadLetterQueue } = send.plan;
+      const dropsAfter = dropsAfterOf(send);
+      return {
+        ...send,
+        route,
+        deadLetterQueue: deadLetterQueue === undefined ? undefined : idOf(deadLetterQueue),
+        canaryDetour: operation?.isCanary ? detourOf(send.letter, queue, view.survey) : undefined,
+        dropsAfter: dropsAfter >= SHORT_TTL && dropsAfter < Infinity ? dropsAfter : undefined,
+      };
+    });
+  }
+
+  /** Repeats a write until it succeeds, because the broker's answer exists nowhere else. Only a shutdown ends that. */
+  const record = <T>(write: () => Promise<T>): Promise<T> =>
+    retry(write, {
+      stop: cutOff,
+      onFailure(err, failures) {
+        if (failures === 1)
+          logger.warn({ err }, "recording RabbitMQ's answer to sent letters failed and will be retried");
+      },
+    });
+
+  async function publish(backlog: Backlog, letters: readonly Planned[], broker: Broker): Promise<Answer[]> {
+    const sending = broker.send(letters.map(outgoingOf));
+    if (!(await inTime(sending, SLOW_CONFIRMATION)))
+      void noteWait(pool, kind, backlog, UNCONFIRMED).catch(() => undefined);
+    return sending;
+  }
+
+  /** The watcher is too slow for a short TTL. Resolves with those of the letters that may have expired. */
+  async function findExpired({ queue }: Backlog, confirmed: readonly Planned[], sentAt: number, broker: Broker) {
+    const shortLived = confirmed.filter((send) => dropsAfterOf(send) < SHORT_TTL);
+    if (shortLived.length === 0) return [];
+    const dropsAt = sentAt + Math.min(...shortLived.map(dropsAfterOf));
+    if (await isTakenInTime(queue, dropsAt, broker).catch(() => false)) return [];
+    return shortLived.map((send): Refusal => ({
+      send,
+      why: `${mayHaveExpired(queue)}. ${CHECK_SERVICE}`,
+      wasSent: true,
     }));
+  }
 
-    const delivery = { isInTime: true };
-    async function publish(started: readonly { due: Due }[]) {
-      const dropsAt = performance.now() + dropsAfter;
-      const answers = await broker.send(
-        plan,
-        started.map(({ due }) => outgoingOf(due, plan)),
-      );
-      for (const [n, answer] of answers.entries()) if ('isConfirmed' in answer) started[n]?.due.onConfirmed(queue);
-      // The watcher is too slow for a short TTL.
-      if (dropsAfter < SHORT_TTL && answers.some((answer) => 'isConfirmed' in answer))
-        delivery.isInTime = await isTakenInTime(queue, dropsAt, broker).catch(() => false);
-      return answers;
+  return async (backlog, letters, broker) => {
+    const { operation } = backlog;
+    const result: Dispatched = { sent: 0, refusals: [], left: [], obstacle: undefined };
+    const claims = await claimsOf(backlog, letters, broker);
+    const claimedAt = performance.now();
+    const claimed = await claimSends(pool, { operation: operation?.id, lane: context.lanes.of(kind.name) }, claims);
+    const sentAt = performance.now();
+    if (sentAt - claimedAt > SLOW_CLAIM) {
+      await record(() => withdrawSends(pool, claimed));
+      return { ...result, left: claimed, obstacle: TOO_SLOW };
     }
-    const answers = await transmit(sends, { query, keepFor, publish });
 
-    let obstacle: Hazard | undefined;
-    for (const send of sends) {
-      const [{ due }, answer] = [send, answers.get(send)];
-      if (!answer) due.resolve(NOT_DUE);
-      else if ('error' in answer) due.resolve(answer);
-      else if ('refusal' in answer) batch.refuse(due, answer, queue);
-      else if ('waitsFor' in answer) {
-        obstacle = answer.waitsFor;
-        batch.hold(due, queue, obstacle);
-      } else if (!delivery.isInTime) batch.fail(due, 'unknown', `${mayHaveExpired(queue)}. ${CHECK_SERVICE}`, queue);
-      else {
-        if (answer.warning !== undefined) due.log.warn({ queue }, `a dead letter was sent back, but ${answer.warning}`);
-        due.resolve({ queue });
+    const answers = await publish(backlog, claimed, broker);
+    const [confirmed, declined]: [Planned[], Planned[]] = [[], []];
+    let lostConnection: { error: unknown } | undefined;
+    for (const [n, answer] of answers.entries()) {
+      const send = claimed[n] as Planned;
+      if ('error' in answer) lostConnection = answer;
+      else if ('isConfirmed' in answer) {
+        confirmed.push(send);
+        if (answer.warning !== undefined)
+          logger.warn(
+            { messageId: send.messageId, queue: backlog.queue },
+            `a dead letter was sent back, but ${answer.warning}`,
+          );
+      } else {
+        declined.push(send);
+        const obstacle = 'waitsFor' in answer ? answer.waitsFor : obstacleOf(send, answer);
+        if (obstacle) result.left.push(send);
+        else if ('refusal' in answer) result.refusals.push({ send, why: answer.refusal });
+        result.obstacle ??= obstacle;
       }
     }
-    return obstacle;
+
+    result.refusals.push(...(await findExpired(backlog, confirmed, sentAt, broker)));
+    await record(() => confirmSends(pool, confirmed, operation?.hasTarget === true));
+    await record(() => withdrawSends(pool, declined));
+    if (confirmed.length > 0) sendersOf(context.configuration.rabbitmq).add(kind.name);
+    reportSent(context, kind, confirmed);
+    if (lostConnection) throw lostConnection.error;
+    return { ...result, sent: confirmed.length };
   };
 }

@@ -9,27 +9,33 @@ const MEMORY = 600_000;
 /** A gate belongs to one queue, and counts the letters that its depth does not show yet. */
 export function createGate() {
   let sending = 0;
-  /** When each recent send ended, oldest first. */
-  const ends: number[] = [];
-
+  /** When each recent batch ended, and how many letters it had. The oldest comes first. */
+  const batches: { endedAt: number; letters: number }[] = [];
+  const sentSince = (time: number) =>
+    batches
+      .slice(batches.findLastIndex(({ endedAt }) => endedAt < time) + 1)
+      .reduce((sum, one) => sum + one.letters, 0);
   return {
-    /** Returns how many of `wanted` letters may go now, or the hazard that stops the first. Call `leave` when they are done. */
-    enter(hazards: readonly SendingHazard[], read: TimedDepth | undefined, wanted: number): number | SendingHazard {
-      const unseen = read ? ends.length - 1 - ends.findLastIndex((end) => end < read.at) : 0;
-      for (let admitted = 0; admitted < wanted; admitted += 1) {
-        const depth = read && { ...read, ready: read.ready + unseen + sending };
+    /**
+     * Takes the hazards of each letter in turn. Returns how many letters may go now, or the hazard that stops the first. Call `leave` when
+     * they are done.
+     */
+    enter(letters: readonly (readonly SendingHazard[])[], read: TimedDepth | undefined): number | SendingHazard {
+      const unseen = read ? sentSince(read.at) : 0;
+      for (const [admitted, hazards] of letters.entries()) {
+        const depth = read && { consumers: read.consumers, ready: read.ready + unseen + sending };
         const obstacle = obstacleIn(standingHazards(hazards, depth));
         if (obstacle) return admitted > 0 ? admitted : obstacle;
         sending += 1;
       }
-      return wanted;
+      return letters.length;
     },
-    /** `sent` of the letters that have entered may now be in the queue. */
-    leave(entered: number, sent: number): void {
+    /** The letters that have entered may now be in the queue. */
+    leave(letters: number): void {
       const now = performance.now();
-      sending -= entered;
-      for (let n = 0; n < sent; n += 1) ends.push(now);
-      if (Number(ends[0]) < now - MEMORY) ends.splice(0, ends.findLastIndex((end) => end < now - MEMORY) + 1);
+      sending -= letters;
+      batches.push({ endedAt: now, letters });
+      while (Number(batches[0]?.endedAt) < now - MEMORY) batches.shift();
     },
   };
 }

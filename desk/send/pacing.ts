@@ -1,80 +1,65 @@
-// Lets the letters of one route go as fast as the gate of their queue and the brake on retries allow.
+// Lets the letters of a batch go in their order, as fast as the gate of their queue allows.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withBriefLock } from '../../db/destination/locks.ts';
-import { Unavailable } from '../../messages/failure.ts';
-import type { Hazard } from '../../rabbitmq/hazards/hazard.ts';
+import type { Pool } from '../../db/pool.ts';
 import { standingHazards } from '../../rabbitmq/hazards/sending.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
-import type { Batch } from './batch.ts';
-import { createBrake } from './brake.ts';
-import type { Dispatch } from './dispatch.ts';
-import type { Due } from './due.ts';
+import type { Backlog } from '../store/due-sends.ts';
+import type { Broker } from './broker.ts';
+import type { Dispatch, Dispatched } from './dispatch.ts';
 import { createGate } from './gate.ts';
-import type { Plan } from './route.ts';
+import type { Planned } from './planning.ts';
 
-/** How long a batch waits for room before it gives up its slots, and how often it checks, in milliseconds. */
+/** How long a batch waits for room in its queue, and how often it checks, in milliseconds. */
 const WAIT_FOR_ROOM = 1_000;
 const INTERVAL = 10;
 /** How old the depth of a limited queue may be when we send to it, in milliseconds. */
 const FRESH = 5;
 
-/** `timeout` is the longest time that a batch can take, in milliseconds. */
-export function createPacing(kind: string, dispatch: Dispatch, timeout: number) {
+/** `timeout` is the longest time that the broker may take to answer, in milliseconds. */
+export function createPacing(pool: Pool, dispatch: Dispatch, timeout: number) {
   const gateOf = rememberingAll((_queue: string) => createGate());
-  const takeRetries = createBrake(kind);
 
-  async function depthFor({ broker }: Batch, { route }: Plan, since: number | undefined) {
-    const depth = await broker.depthOf(route.queue, since);
+  async function depthOf(broker: Broker, queue: string, since: number | undefined) {
+    const depth = await broker.depthOf(queue, since);
     return typeof depth === 'object' ? depth : undefined;
   }
 
-  /** The gate only counts the letters of this process, and those of two processes could fill a tight queue. So they take turns. */
-  async function dispatchInTurn(batch: Batch, letters: readonly Due[], plan: Plan): Promise<Hazard | undefined> {
-    const { queue } = plan.route;
-    const tight = plan.hazards.find(({ isTight }) => isTight);
-    if (!tight) return dispatch(batch, letters, plan);
-    const turn = await withBriefLock(batch.query, `sending to ${kind} ${queue}`, timeout, async () => {
-      const isFull = standingHazards([tight], await depthFor(batch, plan, performance.now())).length > 0;
-      return isFull ? undefined : { obstacle: await dispatch(batch, letters, plan) };
+  /** A gate only counts the letters of its process. Retries and a redrive in two processes could fill a tight queue, so they take turns. */
+  const dispatchInTurn: Dispatch = async (backlog, letters, broker) => {
+    const tight = letters.flatMap(({ plan }) => plan.hazards.filter(({ isTight }) => isTight))[0];
+    if (!tight) return dispatch(backlog, letters, broker);
+    const turn = await withBriefLock(pool, `filling queue ${backlog.queueId}`, timeout, async () => {
+      const isFull = standingHazards([tight], await depthOf(broker, backlog.queue, performance.now())).length > 0;
+      return isFull ? undefined : dispatch(backlog, letters, broker);
     });
-    if (turn) return turn.obstacle;
-    for (const due of letters) batch.hold(due, queue, tight);
-    return tight;
-  }
+    return turn ?? { sent: 0, refusals: [], left: [...letters], obstacle: tight };
+  };
 
-  /** Sends letters that are all retries or all redrives, and holds back those that have to wait. */
-  return async (batch: Batch, letters: readonly Due[], plan: Plan): Promise<void> => {
-    const { hazards } = plan;
-    const { queue } = plan.route;
-    const gate = gateOf(queue);
-    const limit = hazards.find(({ room }) => room !== undefined);
+  /** It stops early if the queue takes the letters slowly. The result then has no obstacle, and the next batch has the rest. */
+  return async (backlog: Backlog, letters: readonly Planned[], broker: Broker): Promise<Dispatched> => {
+    const gate = gateOf(backlog.queue);
+    const isLimited = letters.some(({ plan }) => plan.hazards.some(({ room }) => room !== undefined));
     const deadline = performance.now() + WAIT_FOR_ROOM;
+    const total: Dispatched = { sent: 0, refusals: [], left: [], obstacle: undefined };
     const left = [...letters];
-    let obstacle: Hazard | undefined;
-
-    while (left.length > 0 && !obstacle) {
-      const depth = await depthFor(batch, plan, limit && performance.now() - FRESH);
-      const entered = gate.enter(hazards, depth, left.length);
-      if (typeof entered !== 'number') {
-        if (entered.room === undefined || performance.now() > deadline) obstacle = entered;
-        else await sleep(INTERVAL);
-        continue;
-      }
-      let granted = 0;
-      try {
-        granted = left[0]?.origin === 'retry' ? await takeRetries(batch.query, queue, entered) : entered;
-        if (granted > 0) obstacle = await dispatchInTurn(batch, left.splice(0, granted), plan);
-      } finally {
-        gate.leave(entered, granted);
-      }
-      if (granted < entered) {
-        const error = new Unavailable(`the service of queue ${queue}`, { scope: 'group' });
-        for (const due of left.splice(0)) due.resolve({ error });
-      }
-      // A slow service must not keep the batch until its handlers time out.
-      if (left.length > 0 && performance.now() > deadline + WAIT_FOR_ROOM) obstacle ??= limit;
+    while (left.length > 0) {
+      const depth = await depthOf(broker, backlog.queue, isLimited ? performance.now() - FRESH : undefined);
+      const entered = gate.enter(
+        left.map(({ plan }) => plan.hazards),
+        depth,
+      );
+      const isLate = performance.now() > deadline;
+      if (typeof entered === 'number') {
+        const done = await dispatchInTurn(backlog, left.splice(0, entered), broker).finally(() => gate.leave(entered));
+        total.sent += done.sent;
+        total.refusals.push(...done.refusals);
+        if (done.obstacle) return { ...total, left: [...done.left, ...left], obstacle: done.obstacle };
+        if (isLate || done.sent === 0) break;
+      } else if (entered.room === undefined) return { ...total, left, obstacle: entered };
+      else if (isLate) return total.sent > 0 ? total : { ...total, left, obstacle: entered };
+      else await sleep(INTERVAL);
     }
-    await batch.noteWaits(letters, queue, obstacle);
-    if (obstacle) for (const due of left) batch.hold(due, queue, obstacle);
+    return total;
   };
 }

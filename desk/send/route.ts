@@ -80,8 +80,8 @@ export function createPlanner(lookups: Lookups) {
     return {
       route: { ...target, ...(known ?? inferKey(letter, queue, survey)) },
       headers: routesByHeaders ? headersAfterRedrive(messageOfLetter(letter), options.errorHeader) : {},
-      bytes: limitsBytes ? Buffer.byteLength(letter.bytes, 'base64') : 0,
-      propertyBytes: limitsBytes ? Buffer.byteLength(letter.rawProperties, 'base64') + ADDED_BYTES : 0,
+      bytes: limitsBytes ? letter.body.length : 0,
+      propertyBytes: limitsBytes ? letter.rawProperties.length + ADDED_BYTES : 0,
       expiration: Number.isNaN(expiration) ? undefined : expiration,
       death: deadLetteringOf(headers, queue),
       isRedirected: letter.sendTo !== undefined && deadLetteringOf(headers, letter.death.queue ?? '') !== undefined,

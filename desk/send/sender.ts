@@ -1,114 +1,134 @@
-// Sends a batch of due letters to their services. It plans each distinct route once, and the letters of a route then go together.
-import type { ConsumerConfiguration } from '../../consumer/configuration.ts';
-import { type Origin, ORIGIN_OF_KIND } from '../store/origins.ts';
-import { readLookalikes } from '../store/retried.ts';
-import { textOf, Unavailable } from '../../messages/failure.ts';
-import type { SendingBack } from '../../messages/from.ts';
-import { WHY_NOT_RETRIED } from '../../messages/letter-facts.ts';
-import { namesOf } from '../../messages/message-kind.ts';
-import { retriesIn } from '../../messages/retry-rules.ts';
-import type { Query } from '../../messages/steps.ts';
-import { describeHazard } from '../../rabbitmq/hazards/hazard.ts';
-import { twoRetriers } from '../../rabbitmq/hazards/retries.ts';
-import { realName } from '../../rabbitmq/topology.ts';
-import { surveyorOf } from '../../rabbitmq/foreign/inspect.ts';
-import { deadLetterQueueOf, hashOfQueue, type ReadQueue, virtualHostNameOf } from '../../rabbitmq/foreign/queue.ts';
-import { belongsTo, fromElsewhere } from '../plan/origin.ts';
-import { type Batch, createBatch } from './batch.ts';
-import { createBrokerAccess } from './broker.ts';
-import { createDispatch } from './dispatch.ts';
-import type { Due } from './due.ts';
-import { createPacing } from './pacing.ts';
-import { createPlanner, type Plan } from './route.ts';
-import type { Refused } from './target.ts';
+// The task that sends letters back to their services. It lists the backlogs that are due, and works on each under a lock, so that only one
+// consumer sends its letters at a time. A backlog that has to wait holds up no other.
+import pLimit from 'p-limit';
+import { readPausedLanes } from '../../db/destination/lanes.ts';
+import { withLock } from '../../db/destination/locks.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
+import { backoffDelay, inTime, unlessAborted } from '../../runtime/abort.ts';
+import { rememberingAll } from '../../runtime/remembering.ts';
+import type { Task } from '../../runtime/tasks.ts';
+import type { DeskContext } from '../context.ts';
+import { type Backlog, readBacklogs } from '../store/due-sends.ts';
+import { createBatchSender, LONGEST_RATE_WAIT, type Memory, type Next } from './batch.ts';
+import { noteWait } from './waits.ts';
 
-/** We give up on the broker after this fraction of `HANDLER_TIMEOUT` and report an outage. Unlike a handler timeout, that costs no attempt. */
-const SHARE_OF_TIMEOUT = 2 / 3;
-/** Only the most recent operations are remembered. */
-const MAX_OPERATIONS = 1_000;
+/** How often to look for due sends, in milliseconds. */
+const INTERVAL = 250;
+/** A backlog that has to wait is tried again after these pauses, in milliseconds. */
+const BACKOFF = { shortest: 500, longest: 8_000 };
+/** How long a backlog may keep its turn while others wait for one, in milliseconds. */
+const TIME_SLICE = 1_000;
+/** A kind works on this many backlogs of retries at once, and on as many of redrives. So a redrive never delays a retry. */
+const AT_ONCE = 8;
+/** How long a shutdown waits for a broker to close our connection, in milliseconds. */
+const CLOSE_TIMEOUT = 1_000;
 
-export function createSender(read: ReadQueue, sendingBack: SendingBack, configuration: ConsumerConfiguration) {
-  const { kind, queue: own, retriesOf, beside } = read;
-  const { rabbitmq, handlerTimeout } = configuration;
-  const timeout = Math.ceil(handlerTimeout * SHARE_OF_TIMEOUT);
-  const access = createBrokerAccess(own, rabbitmq, surveyorOf(rabbitmq, own, rabbitmq), timeout);
-  const sendPaced = createPacing(kind.name, createDispatch(read, sendingBack), timeout);
-  const rivals = beside.filter((one) => one.kind.name !== kind.name && one.kind.sendsBack?.retries);
-  const virtualHost = virtualHostNameOf(own, rabbitmq);
-  const isExempt = (name: string) => {
-    const rules = kind.sendsBack?.retries;
-    return rules !== undefined && retriesIn(rules, { name, virtualHost }) === undefined;
-  };
-  const operations = new Set<string | null>();
-  const readFrom = ({ letter }: Due) => deadLetterQueueOf(own, rabbitmq, letter.queue);
+const IN_OUTAGE = 'the consumer that sends these letters waits for RabbitMQ or another server. Run status to see which';
 
-  /** Groups the letters that can be sent by their plan, and sets the others aside. Retries and redrives never share a plan. */
-  async function planAll(batch: Batch, letters: readonly Due[], origin: Origin): Promise<Map<Plan, Due[]>> {
-    const planReturn = createPlanner(batch.broker);
-    const planned = new Map<Plan, Due[]>();
-    for (const due of letters) {
-      const { isCanary, isCanceled } = due.standing;
-      const options = {
-        ...sendingBack,
-        deadLetterQueue: readFrom(due),
-        isCanary,
-        retriesOf: due.origin === 'retry' ? retriesOf : undefined,
-      };
-      const plan = belongsTo(due.letter, origin)
-        ? await planReturn(due.letter, options).catch(refusalOfError)
-        : { refusal: fromElsewhere(kind.name) };
-      if ('refusal' in plan) batch.refuse(due, plan);
-      // The exemption may be newer than the retry, or only `returnTo` may have named this queue.
-      else if (due.origin === 'retry' && isExempt(plan.route.queue))
-        batch.fail(due, 'not_sent', WHY_NOT_RETRIED.exempt, plan.route.queue);
-      else if (isCanceled) batch.fail(due, 'not_sent', 'its redrive was canceled', plan.route.queue);
-      else {
-        const together = planned.get(plan) ?? [];
-        together.push(due);
-        planned.set(plan, together);
-      }
-    }
-    return planned;
-  }
-
-  /** Two of our kinds can retry the same death if there is no survey, or until their readers have seen the next one. */
-  async function withoutRivals(batch: Batch, letters: readonly Due[], queue: string): Promise<readonly Due[]> {
-    if (rivals.length === 0 || letters[0]?.origin !== 'retry') return letters;
-    const queueHash = hashOfQueue(own, queue);
-    const sought = letters.map(({ letter }) => ({ ...letter.death.hashes, id: undefined, queueHash }));
-    const alike = await readLookalikes(batch.query, sought);
-    return letters.filter((due, n) => {
-      const rival = rivals.find((one) => alike.some((row) => row.nth === n && row.kind === one.kind.name));
-      if (!rival) return true;
-      const both = twoRetriers(queue, [readFrom(due), realName(rabbitmq, rival.queue.name)]);
-      batch.fail(due, 'not_sent', describeHazard(both), queue);
-      return false;
-    });
-  }
-
-  /** Resolves the handler of each letter. If this rejects, the caller has to resolve the rest. The timeout counts from `startedAt`. */
-  return async (letters: readonly Due[], query: Query, startedAt: number): Promise<void> => {
-    // The operator of a new redrive has probably just fixed something in the broker.
-    if (operations.size > MAX_OPERATIONS) operations.clear();
-    if (letters.some(({ standing }) => !operations.has(standing.operation))) access.forget();
-    for (const { standing } of letters) operations.add(standing.operation);
-
-    const batch = createBatch(kind, query, await access.begin(startedAt));
-    // The reader of this kind reports a wrong virtual host. Its letters wait, because another consumer may have the right one.
-    const [origin] = await query<Origin>(ORIGIN_OF_KIND, [namesOf(kind)]);
-    if (!origin || !(await batch.broker.isAt(origin.host)))
-      throw new Unavailable(`the virtual host of the letters of ${kind.name}`);
-
-    const sending = [...(await planAll(batch, letters, origin))].map(async ([plan, together]) =>
-      sendPaced(batch, await withoutRivals(batch, together, plan.route.queue), plan),
-    );
-    const ends = await Promise.allSettled(sending);
-    await batch.end();
-    for (const end of ends) if (end.status === 'rejected') throw end.reason;
-  };
+interface Turn extends Memory {
+  isRunning: boolean;
+  /** The backlog is left alone until this value of `performance.now()`. */
+  notBefore: number;
 }
 
-function refusalOfError(error: unknown): Refused {
-  if (error instanceof Unavailable) throw error;
-  return { refusal: `returnTo failed: ${textOf(error)}` };
+const keyOf = ({ operation, queueId }: Backlog): string => `${operation?.id ?? 'retries'} to queue ${queueId}`;
+
+export function senderTask(context: DeskContext): Task {
+  const { kinds, pool, logger, stop, cutOff } = context;
+  const turns = new Map<string, Turn>();
+  const running = new Set<Promise<unknown>>();
+  const senders = new Map<string, ReturnType<typeof createBatchSender>>();
+  const limitOf = rememberingAll((_name: string) => pLimit(AT_ONCE));
+  let hasConsumed = false;
+
+  function senderOf(kind: AnyKind) {
+    const sender = senders.get(kind.name) ?? createBatchSender(kind, context);
+    senders.set(kind.name, sender);
+    return sender;
+  }
+
+  /** Resolves with undefined if another consumer has the backlog. */
+  function takeTurn(kind: AnyKind, backlog: Backlog, turn: Turn): Promise<Next | undefined> {
+    const inTurn = limitOf(`${backlog.operation ? 'redrives' : 'retries'} of ${kind.name}`);
+    async function sendBatches(lost: AbortSignal): Promise<Next> {
+      const until = performance.now() + TIME_SLICE;
+      const mayContinue = () =>
+        !stop.aborted &&
+        !lost.aborted &&
+        context.isConsuming() &&
+        (inTurn.pendingCount === 0 || performance.now() < until);
+      while (mayContinue()) {
+        const next = await senderOf(kind).send(backlog, turn);
+        if (next !== 'continue') return next;
+        turn.failures = 0;
+      }
+      return 'rest';
+    }
+    return inTurn(() =>
+      stop.aborted ? undefined : withLock(pool, `sending ${keyOf(backlog)}`, ({ lost }) => sendBatches(lost)),
+    );
+  }
+
+  function start(kind: AnyKind, backlog: Backlog, turn: Turn): void {
+    turn.isRunning = true;
+    const working = unlessAborted(takeTurn(kind, backlog, turn), cutOff)
+      .catch((err: unknown): Next => {
+        if (!stop.aborted) logger.warn({ err, kind: kind.name }, 'sending letters back failed and will be retried');
+        return 'back off';
+      })
+      .then((next) => {
+        if (next === 'back off') turn.failures += 1;
+        const pause = next === 'back off' ? backoffDelay(turn.failures, BACKOFF) : 0;
+        turn.notBefore = performance.now() + (next === 'ask again soon' ? BACKOFF.shortest : pause);
+        turn.isRunning = false;
+        running.delete(working);
+      });
+    running.add(working);
+  }
+
+  /** Lists the backlogs of the kinds that this consumer serves. */
+  async function readOwnBacklogs() {
+    const { lanes, configuration } = context;
+    const served = lanes.select(configuration.lanes);
+    const backlogs = (await readBacklogs(pool)).flatMap((backlog) => {
+      const kind = kinds.get(backlog.kind);
+      return kind?.sendsBack && served.includes(lanes.of(kind.name)) ? { kind, backlog } : [];
+    });
+    const keys = new Set(backlogs.map(({ backlog }) => keyOf(backlog)));
+    for (const [key, { isRunning }] of turns) if (!isRunning && !keys.has(key)) turns.delete(key);
+    return backlogs;
+  }
+
+  async function runRound() {
+    const backlogs = await readOwnBacklogs();
+    const dueIn = ({ backlog }: (typeof backlogs)[number]) =>
+      backlog.dueIn - (backlog.operation?.rate ? LONGEST_RATE_WAIT : 0);
+    const due = backlogs.filter((one) => dueIn(one) <= 0);
+    const paused = due.length > 0 ? await readPausedLanes(pool) : new Set();
+    for (const { kind, backlog } of due) {
+      const turn = turns.get(keyOf(backlog)) ?? { isRunning: false, notBefore: 0, failures: 0, sightings: 0 };
+      turns.set(keyOf(backlog), turn);
+      if (turn.isRunning || paused.has(context.lanes.of(kind.name))) continue;
+      if (!context.isConsuming()) await noteWait(pool, kind, backlog, backlog.waitsFor ?? IN_OUTAGE);
+      // A cancellation needs no broker, so it does not wait for the backoff.
+      else if (performance.now() >= turn.notBefore || backlog.operation?.isCanceled) start(kind, backlog, turn);
+    }
+    const waits = backlogs.map(dueIn).filter((wait) => wait > 0);
+    return { nextIn: waits.reduce((shortest, wait) => Math.min(shortest, Math.ceil(wait)), INTERVAL) };
+  }
+
+  return {
+    name: 'sending letters back',
+    interval: INTERVAL,
+    maxBackoff: 8 * INTERVAL,
+    runOnce(signal) {
+      // The tables may not exist until the consumer has started.
+      hasConsumed ||= context.isConsuming();
+      return hasConsumed ? unlessAborted(runRound(), signal) : undefined;
+    },
+    async close() {
+      await Promise.all(running);
+      await inTime(Promise.all([...senders.values()].map((sender) => sender.close())), CLOSE_TIMEOUT);
+    },
+  };
 }

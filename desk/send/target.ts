@@ -1,13 +1,13 @@
 // Chooses the queue that a dead letter returns to, or explains why we cannot tell.
 import type { Route } from '../letter.ts';
 import type { SendingBack } from '../../messages/from.ts';
-import { metadataOf } from '../../messages/received.ts';
 import { claimsIn } from '../../rabbitmq/claims.ts';
 import { listOf } from '../../rabbitmq/hazards/hazard.ts';
 import { CHOOSE_QUEUE, type Depth } from '../../rabbitmq/hazards/sending.ts';
 import { deadLetterRouteOf } from '../../rabbitmq/routing.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
 import { ownQueuesIn } from '../plan/candidates.ts';
+import { metadataOfLetter } from '../fields/body.ts';
 import { prefixedIn, recordedRouteOf } from '../frameworks/handmade.ts';
 import { boundByKey, type Inference, inferQueue, mayBeLive, reachedBy, routeAfterDelay } from '../read/inference.ts';
 import type { StoredLetter } from '../letter.ts';
@@ -45,6 +45,18 @@ export const keysOf = ({ queue, routingKey = queue, cc = [] }: Route): string[] 
 
 const CHOOSE = 'Make returnTo a function that chooses the queue for each letter';
 
+/** Guesses the queue of a letter without asking the broker. Its sends wait in the backlog of that queue, until their plan says otherwise. */
+export function likelyQueueOf(letter: StoredLetter, returnTo: SendingBack['returnTo']): string | undefined {
+  const { queue: diedIn, inferredQueue } = letter.death;
+  if (typeof returnTo !== 'function') return [diedIn, returnTo, inferredQueue].find(isShortText);
+  try {
+    return [returnTo({ ...metadataOfLetter(letter), diedIn }), diedIn, inferredQueue].find(isShortText);
+  } catch {
+    // The send reports this error.
+    return [diedIn].find(isShortText);
+  }
+}
+
 /** Throws what a function in `returnTo` throws. */
 export async function targetOf(
   letter: StoredLetter,
@@ -55,7 +67,7 @@ export async function targetOf(
   const returnTo = sendTo === undefined ? options.returnTo : () => sendTo;
   const recorded = originOf(letter, options);
   const answer =
-    typeof returnTo === 'function' ? returnTo({ ...metadataOf(letter), diedIn: recorded.queue }) : undefined;
+    typeof returnTo === 'function' ? returnTo({ ...metadataOfLetter(letter), diedIn: recorded.queue }) : undefined;
   // A function that passes on `diedIn` does not know more about that queue than we do.
   const chosen = sendTo ?? (answer === recorded.queue ? undefined : answer);
   const later = laterOrigin(recorded, letter, options, broker.survey);

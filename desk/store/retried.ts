@@ -1,67 +1,24 @@
-// Reads the recent retries of other programs' messages, to judge a letter or the service of a queue.
-import { RETRY_GROUP } from '../../messages/placement.ts';
-import type { Query } from '../../messages/steps.ts';
-import { bulkOf } from '../../db/bulk.ts';
-import { type Pool, queryOf, rowsOf } from '../../db/pool.ts';
-import { IS_HELD } from '../../db/destination/scheduler/held.ts';
-import { encodeQueue } from './sends.ts';
-import { IS_GIVEN_BACK, routeIn } from './sent-back.ts';
-
-/** An older rejection is not retried, so that a first start does not replay months. A send counts as recent for as long. In milliseconds. */
-export const RECENT = 3_600_000;
-
-export interface Lookalike {
-  /** The index of the letter that it resembles. */
-  nth: number;
-  messageId: string;
-  kind: string;
-  cycle: number;
-  /** Whether it was sent in this cycle, and we have not recognized a death since. */
-  isOut: boolean;
-  isOfOperator: boolean;
-  /** Whether a letter of this kind with the same ID and the same body is waiting. */
-  hasTwin: boolean;
-}
-
-type Sought = Record<'body' | 'id' | 'queueHash', string | undefined>;
-const SOUGHT = bulkOf<Sought & { nth: number }>({
-  nth: ['int4', ({ nth }) => nth],
-  body_hash: ['uuid', ({ body }) => body],
-  id_hash: ['uuid', ({ id }) => id],
-  queue_hash: ['uuid', ({ queueHash }) => queueHash],
-});
-
-// Thousands of letters can have the same body, so each distinct one is looked up once, and only the best of each sort is returned.
-const LOOKALIKES = `
-  select unnest(i.nths) as nth, found.*
-    from (select array_agg(nth) as nths, body_hash, id_hash, queue_hash from ${SOUGHT.unnest()} group by 2, 3, 4) i cross join lateral (
-      select distinct on (m.kind, "isOut") m.message_id as "messageId", m.kind, m.cycle, m.operation is not null as "isOfOperator",
-             m.cycle = s.cycle and m.state in ('waiting', 'stored') as "isOut",
-             bool_or(m.state = 'waiting' and s.id_hash = i.id_hash and s.body_hash = coalesce(i.body_hash, s.body_hash)) over (partition by m.kind) is true as "hasTwin"
-        from (select * from (
-                select * from ingestion.sent_letters where body_hash = i.body_hash and queue_hash = i.queue_hash
-                 union all select * from ingestion.sent_letters where id_hash = i.id_hash and queue_hash = i.queue_hash) s
-               order by (retried_at > now() - interval '${RECENT} ms') is true desc, cycle desc limit 500) s
-       cross join lateral (select * from ingestion.messages where message_id = s.message_id limit 1) m
-       where (m.state = 'waiting' or m.changed_at > now() - interval '${RECENT} ms') and not ${IS_GIVEN_BACK}
-       order by m.kind, "isOut", "isOfOperator" desc, m.cycle desc, s.came_back nulls first) found`;
-
-/** Finds the recent letters of the same queue that have the body or the ID of one of these. */
-export const readLookalikes = (query: Query, letters: readonly Sought[]): Promise<Lookalike[]> =>
-  query(LOOKALIKES, SOUGHT.values(letters.map((letter, nth) => ({ ...letter, nth }))));
+// Reads the recent retries to a queue, from which the brake and `status` judge its service.
+import { type Database, rowsOf } from '../../db/pool.ts';
+import { SINCE_RECENT } from './lookalikes.ts';
+import { decodeQueue } from './queues.ts';
+import { IS_UNSENT, NO_OPERATION, OPERATION } from './sends.ts';
 
 /** Counts the letters of a queue that were retried lately. `idleFor` is the time since the last retry, in milliseconds. */
 export type RetryCounts = Record<'sent' | 'failed' | 'survived' | 'idleFor', number>;
 
+/** Together with `TIME`, this condition uses the index `letter_sends_of_retries`. */
+const IS_RETRY = `origin = 'retry' and started_at is not null and state <> 'not_sent'`;
+const TIME = 'coalesce(delivered_at, started_at)';
+
 const RETRY_COUNTS = `
   select count(*)::int as sent, count(*) filter (where has_failed)::int as failed, count(*) filter (where has_survived)::int as survived,
          coalesce(date_part('epoch', now() - max(started_at)) * 1000, 'infinity') as "idleFor"
-    from (select distinct on (message_id) started_at, s.state = 'died_again' or seems_republished as has_failed,
-                 seems_republished is null and (s.state = 'not_seen_again'
-                   or s.state = 'watching' and delivered_at + $4::float8 * interval '1 ms' <= w.read_until) as has_survived
-            from ingestion.letter_sends s left join ingestion.watermarks w on w.kind = s.kind collate "default" and w.queue = dead_letter_queue collate "default"
-           where s.kind = $1 and s.queue = $2 and origin = 'retry' and s.state <> 'not_sent'
-             and coalesce(delivered_at, started_at) > now() - $3::float8 * interval '1 ms'
+    from (select distinct on (message_id) started_at, state = 'died_again' or seems_republished as has_failed,
+                 seems_republished is null and (state = 'not_seen_again'
+                   or state = 'watching' and delivered_at + $3::float8 * interval '1 ms' <= q.read_until) as has_survived
+            from ingestion.letter_sends s left join ingestion.queues q on q.id = s.dead_letter_queue
+           where queue = $1 and ${IS_RETRY} and ${TIME} > now() - $2::float8 * interval '1 ms'
            order by message_id, cycle desc) last_retries`;
 
 /**
@@ -69,11 +26,11 @@ const RETRY_COUNTS = `
  * `grace` milliseconds past its delivery.
  */
 export async function countRetries(
-  query: Query,
-  { kind, queue }: { kind: string; queue: string },
+  database: Database,
+  queueId: number,
   { window, grace }: { window: number; grace: number },
 ): Promise<RetryCounts> {
-  const [counts] = await query<RetryCounts>(RETRY_COUNTS, [kind, encodeQueue(queue), window, grace]);
+  const [counts] = await rowsOf<RetryCounts>(database, RETRY_COUNTS, [queueId, window, grace]);
   return counts as RetryCounts;
 }
 
@@ -86,51 +43,50 @@ export type RetriedQueue = RetryCounts & {
   isEndless: boolean;
 };
 
+const retriesOfQueue = `ingestion.letter_sends where queue = q.id and ${IS_RETRY}`;
+
 const QUEUES = `
-  with recursive queues (queue_hash) as (
-    select '00000000-0000-0000-0000-000000000000'::uuid
-     union all
-    select (select queue_hash from ingestion.sent_letters where queue_hash > q.queue_hash and retried_at is not null order by 1 limit 1)
-      from queues q where queue_hash is not null
-  )
-  select m.kind, last.route, latest.has_waiting as "hasWaiting",
+  select q.id, q.kind, q.name as queue, latest.has_waiting as "hasWaiting",
          latest.are_first and (select bool_and(exists (
-           select from ingestion.sent_letters
-            where queue_hash = q.queue_hash and retried_at between now() - (n + 1) * gap and now() - n * gap)) from generate_series(0, 4) n) as "isEndless"
-    from queues q
-   cross join lateral (select * from ingestion.sent_letters
-                        where queue_hash = q.queue_hash and retried_at > now() - interval '${RECENT} ms' order by retried_at desc limit 1) last
-   cross join lateral (select kind, greatest(2 * (last.retried_at - first_seen_at), '12 s') as gap
-                         from ingestion.messages where message_id = last.message_id limit 1) m
+           select from ${retriesOfQueue} and ${TIME} between now() - (n + 1) * gap and now() - n * gap)) from generate_series(0, 4) n) as "isEndless"
+    from ingestion.queues q
+   cross join lateral (select * from ${retriesOfQueue} and ${TIME} > ${SINCE_RECENT} order by ${TIME} desc limit 1) last
    cross join lateral (
-     select count(*) >= 10 and bool_and(cycle = 1 and came_back is null) as are_first,
+     select greatest(2 * (last.started_at - first_seen_at), '12 s') as gap from ingestion.messages where message_id = last.message_id limit 1) m
+   cross join lateral (
+     select count(*) >= 10 and bool_and(cycle = 1 and not came_back) as are_first,
             bool_or(came_back and (select state = 'waiting' from ingestion.messages where message_id = s.message_id)) is true as has_waiting
-       from (select * from ingestion.sent_letters where queue_hash = q.queue_hash and retried_at is not null order by retried_at desc limit 200) s) latest`;
+       from (select message_id, cycle, state = 'died_again' or seems_republished is true as came_back
+               from ${retriesOfQueue} order by ${TIME} desc limit 200) s) latest`;
 
 /** Lists the queues that have recently had retries. */
-export async function readRetriedQueues(pool: Pool, window: number, grace: number): Promise<RetriedQueue[]> {
-  const rows = await rowsOf<Omit<RetriedQueue, 'queue' | keyof RetryCounts> & { route: Buffer }>(pool, QUEUES);
+export async function readRetriedQueues(database: Database, window: number, grace: number): Promise<RetriedQueue[]> {
+  const rows = await rowsOf<Omit<RetriedQueue, keyof RetryCounts> & { id: number }>(database, QUEUES);
   const queues: RetriedQueue[] = [];
-  for (const { route, ...row } of rows) {
-    const retried = { ...row, queue: routeIn(route).queue };
-    queues.push({ ...retried, ...(await countRetries(queryOf(pool), retried, { window, grace })) });
-  }
+  for (const { id, ...row } of rows)
+    queues.push({ ...row, queue: decodeQueue(row.queue), ...(await countRetries(database, id, { window, grace })) });
   return queues;
 }
 
 export interface WaitingRetries {
-  lane: string;
+  kind: string;
+  /** The broker's name for the queue. */
   queue: string;
   waitsFor: string;
   since: Date;
 }
 
-/** Lists the queues whose retries have been held back for several probes. The brake lets each probe pass, so only hazards do that. */
-export const readWaitingRetries = (pool: Pool): Promise<WaitingRetries[]> =>
-  rowsOf(
-    pool,
-    `select g.lane, substr(g.key, length($1) + 1) as queue, g.held_for as "waitsFor", g.held_since as since
-       from ingestion.lanes l join ingestion.groups g on g.lane = l.name collate "C"
-      where ${IS_HELD} and g.failed_probes >= 2 and starts_with(g.key, $1) order by 1, 2`,
-    [RETRY_GROUP],
+/** A shorter wait is ordinary, as when a service restarts. */
+const NOTABLE_WAIT = '3 s';
+
+/** Lists the queues whose retries a hazard or an outage holds back. The brake does not count, because it still lets some retries go. */
+export async function readWaitingRetries(database: Database): Promise<WaitingRetries[]> {
+  const rows = await rowsOf<WaitingRetries>(
+    database,
+    `select kind, name as queue, retries_wait_for as "waitsFor", retries_wait_since as since from ingestion.queues q
+      where retries_wait_since < now() - interval '${NOTABLE_WAIT}'
+        and exists (select from ingestion.letter_sends where ${IS_UNSENT} and ${OPERATION} = '${NO_OPERATION}' and queue = q.id and due_at <= now())
+      order by 1, 2`,
   );
+  return rows.map((row) => ({ ...row, queue: decodeQueue(row.queue) }));
+}

@@ -2,21 +2,16 @@
 import { once } from 'node:events';
 import type { ConsumerPart } from '../../consumer/plugin.ts';
 import { readDeadLetterQueues } from '../../desk/read/readers.ts';
+import { senderTask } from '../../desk/send/sender.ts';
 import { expiryTask } from '../../desk/store/expiry.ts';
 import { fieldsTask } from '../../desk/search/rebuild.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import { orphansTask } from './desk-kind.ts';
-import { migrationTasks } from './migrations/letters.ts';
 
 export const runDesk: ConsumerPart = async (context) => {
   const { logger, onState, stop } = context;
   const tasks = createTasks(logger);
-  tasks.start(
-    orphansTask(context),
-    fieldsTask(context),
-    expiryTask(context.pool, context.kinds),
-    ...migrationTasks(context),
-  );
+  tasks.start(senderTask(context), orphansTask(context), fieldsTask(context), expiryTask(context.pool, context.kinds));
   try {
     await readDeadLetterQueues(context, onState);
     // The readers return at once if this consumer serves none of their lanes.

@@ -16,10 +16,11 @@ import {
 import { type Lock, withLock } from '../../../db/destination/locks.ts';
 import type { Pool, PoolClient } from '../../../db/pool.ts';
 import { poolFor } from '../../../db/shared-pool.ts';
+import { requestSends } from '../../../desk/send/request.ts';
+import { hasUnsent } from '../../../desk/store/due-sends.ts';
 import { recordLastAttempts } from '../../../messages/record.ts';
 import { claimedSource, MAX_KEPT_BYTES, parseBody } from '../../../messages/body.ts';
 import { ownIdsOf } from '../../../messages/content.ts';
-import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { maxAttemptsOf } from '../../../messages/retries.ts';
 import { BrokerUnavailableError } from '../../../rabbitmq/connection.ts';
 import { pause } from '../../../runtime/abort.ts';
@@ -27,7 +28,6 @@ import { retry } from '../../../runtime/keep-running.ts';
 import { createTasks, type Task } from '../../../runtime/tasks.ts';
 import type { Services } from '../services.ts';
 import { placementsOf } from './placements.ts';
-import { redirectLetters } from '../desk/redirect.ts';
 import type { DeskTransport } from '../transport/transport.ts';
 
 /** Each process loads up to `MAX_RUNNING` running operations, and works on `AT_ONCE` of them concurrently. */
@@ -89,11 +89,13 @@ function operationsTask(context: WorkerContext): Task {
   };
 }
 
-/** False while a canary waits for outcomes, which can take hours. */
+/** False while a canary waits for outcomes, or while only the sender has work left. Both can take hours. */
 async function hasWork(pool: Pool, id: string): Promise<boolean> {
   const operation = await readOperation(pool, id);
   if (operation?.state !== 'running') return false;
-  return leftOfCanary(operation) > 0 || (await countBlockedInStep(pool, operation)) !== undefined;
+  if (leftOfCanary(operation) <= 0) return (await countBlockedInStep(pool, operation)) !== undefined;
+  if (operation.underWay === 0 || !(await hasUnsent(pool, id))) return true;
+  return (await readNextLetters(pool, operation, 1, STEP_BYTES)).length > 0;
 }
 
 /** Runs an operation for one time slice. If the process crashes, the sweeper publishes the missing tickets. */
@@ -105,7 +107,7 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
   while (!isStopped() && performance.now() - begunAt < TIME_SLICE) {
     const operation = await readOperation(pool, id);
     if (operation?.state !== 'running') return;
-    const { act, rate, body, to } = operation;
+    const { act, rate, body } = operation;
     let purgedAt: string | undefined;
     const ifUnchanged = <T>(write: (client: PoolClient) => Promise<T>) =>
       lock.transaction(async (client) =>
@@ -124,30 +126,36 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
       const atOnce = rate === null ? STEP : Math.max(1, Math.ceil(rate / BATCHES_PER_SECOND));
       const letters = await readNextLetters(pool, operation, Math.min(STEP, atOnce, left), STEP_BYTES);
       if (letters.length === 0) {
-        await ifUnchanged((client) => finishOperation(client, id));
+        // The operation can be paused and canceled until its last letter has left.
+        if (!(await hasUnsent(pool, id))) await ifUnchanged((client) => finishOperation(client, id));
         return;
       }
-      const redirected = to ? await redirectLetters(letters, to, operation, { ...context, pool }) : undefined;
-      const taken = redirected ?? letters;
-      await saveBefore(operation, taken, context);
+      const jobs = letters.filter(({ isLetter }) => !isLetter);
+      await saveBefore(operation, jobs, context);
       // An edit may change the source.
       const source = body === null ? undefined : claimedSource(parseBody(body, MAX_KEPT_BYTES));
-      const ownIds = ownIdsOf(act === 'redrive' ? taken : [], context.kinds);
+      const ownIds = ownIdsOf(act === 'redrive' ? jobs : [], context.kinds);
       await context.locate?.();
-      const placements = await placementsOf(isSentAgain(act) ? taken : [], { body, ownIds }, context);
-      const changed = await ifUnchanged((client) =>
-        actOn(client, operation, letters, source ?? null, ownIds, placements, redirected),
-      );
+      const placements = await placementsOf(isSentAgain(act) ? jobs : [], { body, ownIds }, context);
+      const changed = await ifUnchanged(async (client) => {
+        const acted = await actOn(client, operation, letters, source ?? null, ownIds, placements);
+        if (isSentAgain(act)) await requestSends(client, operation, lettersToSend(letters, acted));
+        return acted;
+      });
       if (!changed) return;
       metrics.acts.inc({ act }, act === 'rebuild' ? letters.length : changed.length);
-      if (isSentAgain(act)) {
+      if (isSentAgain(act) && jobs.length > 0) {
         const laneOf = new Map(
-          letters.flatMap(({ messageId: id, kind }) => [id, ownIds.get(id)].map((one) => [one, lanes.of(kind)])),
+          jobs.flatMap(({ messageId: id, kind }) => [id, ownIds.get(id)].map((one) => [one, lanes.of(kind)])),
         );
-        const due = changed.map((one) => ({ ...one, attempt: 0, lane: laneOf.get(one.id) ?? PRIMARY_LANE }));
+        const due = changed.flatMap((one) => {
+          const lane = laneOf.get(one.id);
+          return lane === undefined ? [] : { ...one, attempt: 0, lane };
+        });
         await transport.announce(due, cutOff);
       }
-      if (operation.waitsFor !== null) await lock.transaction((client) => noteWaiting(client, id, null));
+      if (operation.waitsFor !== null && !operation.waitsForQueue)
+        await lock.transaction((client) => noteWaiting(client, id, null));
       if (rate !== null) await pause((letters.length * 1_000) / rate, stop);
     } catch (error) {
       if (error instanceof BrokerUnavailableError && !isStopped())
@@ -155,6 +163,15 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
       throw error;
     }
   }
+}
+
+/** Selects the letters of other programs that a step has changed, each with its new cycle. */
+function lettersToSend(letters: readonly TakenLetter[], changed: readonly { id: string; cycle: number }[]) {
+  const cycles = new Map(changed.map(({ id, cycle }) => [id, cycle]));
+  return letters.flatMap(({ messageId, kind, isLetter }) => {
+    const cycle = cycles.get(messageId);
+    return isLetter && cycle !== undefined ? { messageId, kind, cycle } : [];
+  });
 }
 
 /**

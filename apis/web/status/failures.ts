@@ -51,5 +51,8 @@ export const readRetryFacts = async (pool: Pool, kinds: Kinds): Promise<RetryFac
     ...one,
     queue: shownName(one.queue, kinds.get(one.kind)),
   })),
-  waiting: await readWaitingRetries(pool),
+  waiting: (await readWaitingRetries(pool)).map((one) => ({
+    ...one,
+    queue: shownName(one.queue, kinds.get(one.kind)),
+  })),
 });

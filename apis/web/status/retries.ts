@@ -24,12 +24,12 @@ export const serviceFailing = rule({
 export const retriesWaiting = rule({
   severity: 'warning',
   section: 'held',
-  find: ({ retries, lanes }) =>
-    (retries?.waiting ?? []).map(({ lane, queue, waitsFor, since }) => ({
-      kinds: lanes.find(({ name }) => name === lane)?.kinds ?? [],
+  find: ({ retries }) =>
+    (retries?.waiting ?? []).map(({ kind, queue, waitsFor, since }) => ({
+      kinds: [kind],
       queue,
       since: since.toISOString(),
-      detail: `${waitsFor}.`,
+      detail: `queue ${queue} (${waitsFor}).`,
     })),
   summary: ({ queue }) => `Retries wait for queue ${queue}`,
   text: ({ detail }) => `Retries wait for ${detail}`,

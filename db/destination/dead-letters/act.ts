@@ -3,11 +3,9 @@ import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import { hasRow, type Pool, type PoolClient } from '../../pool.ts';
 import { firstLetters } from './dead-letters.ts';
 import { lookAgain } from '../scheduler/pending.ts';
-import { rewriteBodies } from '../messages/bodies.ts';
 import { change, changedAmong } from '../messages/change.ts';
 import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { assignGroup, discard, edit, redrive, rename, restore, sendAgain } from '../messages/transitions.ts';
-import { resetSending } from '../../../desk/store/sent-back.ts';
 import { lettersOf } from './letters-sql.ts';
 import type { Operation } from './operations.ts';
 import { conditionOfAction } from './taken.ts';
@@ -57,7 +55,7 @@ const TRANSITIONS = { redrive, edit, discard, restore };
 /**
  * Applies an operation and resolves with the dead letters it changed, skipping any modified since they were read. `ownIds` restores the
  * sender's ID of messages that were stored under a hash. `placements` assigns new lanes and groups. Both are keyed by current message ID.
- * If the operation has `to`, only the letters in `redirected` change, and get these bodies. Call it in a transaction.
+ * If the operation has `to`, only the letters of other programs change. Call it in a transaction.
  */
 export async function actOn(
   client: PoolClient,
@@ -66,10 +64,10 @@ export async function actOn(
   source: string | null,
   ownIds: ReadonlyMap<string, string> = new Map(),
   placements: ReadonlyMap<string, Placement> = new Map(),
-  redirected: readonly TakenLetter[] = [],
 ): Promise<{ id: string; cycle: number }[]> {
   async function apply(transition: typeof redrive) {
-    const selected = (to === null ? letters : redirected).map(({ messageId, revision }) => ({
+    const eligible = to === null ? letters : letters.filter(({ isLetter }) => isLetter);
+    const selected = eligible.map(({ messageId, revision }) => ({
       messageId,
       revision,
       operation: id,
@@ -88,10 +86,8 @@ export async function actOn(
       values: [id],
     });
     const ids = changedAmong(letters, changed).map(({ messageId }) => messageId);
-    if (again) await resetSending(client, ids);
     if (act === 'edit' && body !== null)
       await client.query('update ingestion.message_bodies set body = $2 where message_id = any ($1)', [ids, body]);
-    await rewriteBodies(client, changedAmong(redirected, changed));
     if (!mayMove) return changed;
     const placed = ids
       .map((messageId) => ({ messageId, placement: placements.get(messageId) }))

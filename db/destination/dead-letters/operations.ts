@@ -132,9 +132,7 @@ export function changeOperation(
     await client.query('select from ingestion.operations where id = $1 for update', [id]);
     const operation = await readOperation(client, id);
     if (operation === undefined) return undefined;
-    // A redrive that has handed all its letters to the consumers can still be canceled while they wait for a queue.
-    const isWaiting = action === 'cancel' && operation.state === 'done' && operation.waitsFor !== null;
-    if (!from.includes(operation.state) && !isWaiting) return { operation, changed: false };
+    if (!from.includes(operation.state)) return { operation, changed: false };
     if (operation.state === 'stopped' && to === 'running') await beginNextStep(client, operation);
     await client.query(
       `update ingestion.operations set state = $2, waits_for = null, finished_at = case when $2 = 'cancelled' then clock_timestamp() end

@@ -142,3 +142,16 @@ const [plain, placed] = [statementOf(false), statementOf(true)];
 /** Builds a single statement that inserts and counts messages from webhooks, HTTP requests and queues. It returns the newly inserted IDs. */
 export const receiveStatement = (received: readonly Received[]) =>
   (received.some(({ message }) => message.placement) ? placed : plain)(received);
+
+/**
+ * Returns SQL that inserts new letters of other programs, and returns the IDs that were free. `rows` has the columns of `DEATH`, and
+ * `later`, which says how many letters follow. Their times are a microsecond apart, so that we can give them back in the order of their queue.
+ */
+export const insertOfLetters = (rows: string, { kind, source }: Record<'kind' | 'source', string>): string => `
+  insert into ingestion.messages (message_id, kind, source, title, reason, error_kind, error_message, error_stack, cause_key, died_in, died_of,
+                                  not_retried, state, cycle, attempt, due_at, died_at, first_seen_at)
+  select message_id, ${kind}::text, ${source}::text, title, reason, error_kind, error_message, error_stack, cause_key, died_in, died_of,
+         not_retried, case when retry_cycle is null then 'dead' else 'waiting' end, coalesce(retry_cycle, 0), 1,
+         now() + retry_delay * interval '1 ms', case when retry_cycle is null then least(died_at, now()) end,
+         now() - later * interval '1 microsecond'
+    from ${rows} order by message_id on conflict (message_id) do nothing returning message_id`;

@@ -1,74 +1,73 @@
 // The transitions that only the letters of other programs have. `transitions.ts` has all others, and describes the rules.
 import { causeKey } from '../../../messages/cause.ts';
 import type { Failure } from '../../../messages/failure.ts';
-import type { LetterRetry } from '../../../messages/incoming.ts';
+import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { NotRetried } from '../../../messages/letter-facts.ts';
-import type { Arrived, Dead, Message } from '../../../messages/message.ts';
-import { columnsVia } from '../../bulk.ts';
-import { PLACEMENT } from '../scheduler/pending.ts';
+import type { Dead, Message } from '../../../messages/message.ts';
+import { type Columns, columnsVia } from '../../bulk.ts';
 import { cleared, copied, type Identified, type Transition } from './change.ts';
 import { DIED, ERROR } from './columns.ts';
-import { failureLineBefore, failureLineOf, withFailure } from './failures.ts';
-import { ANY_STATE, AT_POSITION, CYCLE_AND_ATTEMPT, POSITION, TAKES_PLACEMENT } from './transition-parts.ts';
+import { ANY_STATE, AT_POSITION, CYCLE_AND_ATTEMPT } from './transition-parts.ts';
 
-/** Marks a message as dead after we sent it back to another program's queue and it failed again. A running attempt can then no longer settle. */
-export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = {
-  from: ANY_STATE,
-  to: 'dead',
-  input: {
-    ...POSITION,
-    ...columnsVia(({ dead }: { dead: Dead }) => dead, { ...ERROR, ...DIED }),
-    ...columnsVia(({ arrived }: { arrived: Arrived }) => arrived, PLACEMENT),
-    title: ['text', ({ dead }) => dead.title],
-    died_at: ['timestamptz', ({ dead }) => dead.at?.getTime()],
-    failure: [
-      'text',
-      (message) =>
-        failureLineOf({
-          message,
-          outcome: { state: 'dead', ...message.dead },
-          endedAt: new Date(),
-          durationMs: undefined,
-        }),
-    ],
-  },
-  // Check for erasure explicitly, because erasing a stored message does not change its position.
-  where: `${AT_POSITION} and m.erased_cycle is distinct from m.cycle`,
-  set: {
-    ...copied({ ...ERROR, ...DIED }),
-    ...TAKES_PLACEMENT,
-    attempt: 'm.attempt + 1',
-    deaths: '0',
-    // The death must follow the redrive even if the broker's clock lags. Otherwise, that redrive would select the message again.
-    died_at: `least(now(), greatest(coalesce(i.died_at, now()),
-      (select o.until + interval '1 microsecond' from ingestion.operations o where o.id = m.operation)))`,
-    title: 'i.title',
-    failures: withFailure('i.failure'),
-  },
-  body: ({ arrived }) => arrived,
+/** This describes a letter's death, with all texts masked. */
+export interface LetterDeath {
+  error: Failure;
+  foreign: ForeignDeath;
+  title: string;
+  /** This is only set if the broker or a framework has recorded the time. */
+  diedAt: Date | undefined;
+  /** This is set if the death leads to a retry. Death number n begins cycle n, and counts as its first attempt. `delay` is in milliseconds. */
+  retry: Record<'cycle' | 'delay', number> | undefined;
+}
+
+export const DEATH: Columns<LetterDeath> = {
+  ...columnsVia(
+    ({ error, retry }: LetterDeath) => (retry ? { error } : { reason: 'attempts_exhausted' as const, error }),
+    ERROR,
+  ),
+  ...DIED,
+  title: ['text', ({ title }) => title],
+  died_at: ['timestamptz', ({ diedAt }) => diedAt?.getTime()],
+  retry_cycle: ['int4', ({ retry }) => retry?.cycle],
+  retry_delay: ['int8', ({ retry }) => retry && Math.round(retry.delay)],
 };
 
-type Retried = Message & { arrived: Arrived; dead: Dead; retry: LetterRetry };
+/** `before` is the letter's row as the reader has last seen it. */
+type NextDeath = Identified & LetterDeath & { before: Pick<Message, 'state' | 'cycle' | 'attempt'> };
 
-/** Like `markDead`, but begins the cycle of an automatic retry. An operator's action ends these retries. A dead letter must be one of unknown fate. */
-export const retryLetter: Transition<Retried> = {
+const NEXT_DEATH = {
+  input: {
+    ...DEATH,
+    ...columnsVia(({ before }: NextDeath) => before, CYCLE_AND_ATTEMPT),
+    was: ['text', ({ before }) => before.state],
+  } satisfies Columns<NextDeath>,
+  // Erasing a stored letter does not change its position.
+  where: `${AT_POSITION} and m.erased_cycle is distinct from m.cycle`,
+  set: { ...copied({ ...ERROR, ...DIED }), title: 'i.title' },
+  notifies: false,
+} as const;
+
+/** Records that a letter which we have sent has died again, and gets no retry. */
+export const markDead: Transition<NextDeath> = {
+  ...NEXT_DEATH,
+  from: ANY_STATE,
+  to: 'dead',
+  set: {
+    ...NEXT_DEATH.set,
+    attempt: 'm.attempt + 1',
+    // The death must follow the redrive even if the broker's clock lags. Otherwise, that redrive would select the letter again.
+    died_at: `least(now(), greatest(coalesce(i.died_at, now()),
+      (select o.until + interval '1 microsecond' from ingestion.operations o where o.id = m.operation)))`,
+  },
+};
+
+/** Like `markDead`, but begins the cycle of a retry. An operator's action ends these retries. A dead letter must be one of unknown fate. */
+export const retryLetter: Transition<NextDeath> = {
+  ...NEXT_DEATH,
   from: ['waiting', 'stored', 'dead'],
   to: 'waiting',
-  input: {
-    ...POSITION,
-    ...columnsVia(({ dead }: Retried) => ({ error: dead.error, foreign: dead.foreign }), { ...ERROR, ...DIED }),
-    ...columnsVia(({ arrived }: Retried) => arrived, PLACEMENT),
-    failure: ['text', ({ retry, arrived, dead }) => failureLineBefore(retry, arrived, dead.error)],
-  },
-  where: `${AT_POSITION} and m.erased_cycle is distinct from m.cycle and m.operation is null`,
-  set: {
-    ...copied({ ...ERROR, ...DIED }),
-    ...TAKES_PLACEMENT,
-    attempt: '1',
-    due_at: 'i.at',
-    failures: withFailure('i.failure'),
-  },
-  body: ({ arrived }) => arrived,
+  where: `${NEXT_DEATH.where} and m.operation is null`,
+  set: { ...NEXT_DEATH.set, attempt: '1', due_at: `now() + i.retry_delay * interval '1 ms'` },
 };
 
 /** Ends the watch of a letter that has not died since the send of its cycle. The send then counts as a successful attempt. */
