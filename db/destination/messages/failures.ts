@@ -2,8 +2,7 @@
 // anyway, so this history costs no extra write.
 import { type StepRecord, stepRecordOf } from '../../../messages/attempt-record.ts';
 import { escapeUnicode, type Failure, type FailureKind, storableError } from '../../../messages/failure.ts';
-import type { LetterRetry } from '../../../messages/incoming.ts';
-import { type Arrived, type Attempt, type Message, newMessage } from '../../../messages/message.ts';
+import type { Attempt, Message } from '../../../messages/message.ts';
 import { CONSUMER, recordedAttempt } from '../../../messages/record.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
@@ -56,15 +55,6 @@ export function failureLineOf({ message, outcome, endedAt, durationMs }: Attempt
   ]);
   return `\n${start.slice(0, -1)},${stepOf(message)}]`;
 }
-
-/** The history line for the death of another program's message that has led to this retry. */
-export const failureLineBefore = ({ cycle, delay }: LetterRetry, arrived: Arrived, error: Failure | undefined) =>
-  failureLineOf({
-    message: { ...newMessage(arrived), cycle },
-    outcome: { state: 'waiting', delay, ...(error && { error }) },
-    endedAt: new Date(),
-    durationMs: undefined,
-  });
 
 function stepOf(message: Message): string {
   const { content, progress } = message;
