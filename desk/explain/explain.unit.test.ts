@@ -11,7 +11,6 @@ const fieldsOf = ({ key, tenant, body }: Line, hide: string[] = []) =>
     headers: { tenant },
     body: { format: 'json', json: { data: body }, bytes: 0 },
     hide,
-    envelope: {},
   });
 
 interface Scene {

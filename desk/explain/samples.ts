@@ -27,11 +27,11 @@ export interface SampledLetter extends Named {
 /** The hash gives a random order that stays the same, so the beginning of a sample is a sample, too. */
 const RANDOM = 'uuid_hash(message_id)';
 
-/** A letter of unknown fate is neither dead nor recovered for certain, so it would blur the comparison. */
-const sampledOf = (ids: string) => `
+/** A letter of unknown fate is neither dead nor recovered for certain, so it would blur a comparison. */
+const sampledOf = (ids: string, condition = `not ${HAS_UNKNOWN_FATE}`) => `
   select message_id as "messageId", m.kind, m.died_in as queue, ${epochOf('m.first_seen_at')} as "failedAt", ${SMALL_BODY} as body
     from (${ids}) i join ingestion.messages m using (message_id) left join ingestion.message_bodies b using (message_id)
-   where not ${HAS_UNKNOWN_FATE} order by ${RANDOM}`;
+   where ${condition} order by ${RANDOM}`;
 
 export interface Extent {
   letters: number;
@@ -72,11 +72,13 @@ export function sampleRecovered(
   return rowsOf(pool, sampledOf(ids), [kinds, queues, from, until, limit]);
 }
 
-/** Reads some letters in any state, for want of selected ones. */
+/** Reads some letters in any state. */
 export const sampleAny = (pool: Pool, limit: number): Promise<SampledLetter[]> =>
-  rowsOf(pool, sampledOf('select message_id from ingestion.letters where body is not null order by 1 limit $1'), [
-    limit,
-  ]);
+  rowsOf(
+    pool,
+    sampledOf('select message_id from ingestion.letters where body is not null order by 1 limit $1', 'true'),
+    [limit],
+  );
 
 /** A sample leaves out the remaining letters once their lines have this many bytes. */
 const MAX_BYTES = 16 * 1024 * 1024;

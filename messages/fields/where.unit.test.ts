@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseJson } from '../json.ts';
 import { fieldsIn, MAX_VALUES } from './fields.ts';
-import { faultOfLink, linksOf } from '../../desk/fields/links.ts';
 import { type View, viewOf } from './view.ts';
 import { matcherOf, readWhere, writeWhere } from './where.ts';
 
@@ -11,7 +10,6 @@ const viewWith = (json: string, more: Partial<View> = {}): View => ({
   headers: { tenant: 'acme', 'dc:title': 'a=b', note: 'pay [hidden]' },
   body: { format: 'json', json: parseJson(`{"data":${json}}`) as { data: unknown }, bytes: 0 },
   hide: ['card'],
-  envelope: {},
   ...more,
 });
 const BODY = `{"price":2.50,"amount":"-7.10","id":9007199254740993,"at":"2026-01-31 12:00:00","paid":false,"coupon":null,"note":"",
@@ -85,32 +83,3 @@ test('a written condition reads the same, whatever its field and value', () => {
     }),
   );
 });
-
-test('a link has encoded values, and is left out if one is missing or hidden', () => {
-  const view = viewWith('0', {
-    properties: { message_id: "a b&c='d'", correlation_id: '[hidden]' },
-    headers: { traceparent: `00-${'ab'.repeat(16)}-${'1'.repeat(16)}-01` },
-    envelope: { received: { properties: { messageId: "a b&c='d'", correlationId: 'ann' } } },
-  });
-  const templates = {
-    Logs: 'https://logs.example/?q={traceId}&m={messageId}&at={time}&json={"a":1}',
-    Hidden: 'https://logs.example/{correlationId}',
-    Up: 'https://logs.example/queues/{queue}/delete',
-  };
-  expect(linksOf(templates, view, { queue: '..', at: new Date(0) })).toEqual([
-    {
-      name: 'Logs',
-      url: `https://logs.example/?q=${'ab'.repeat(16)}&m=a%20b%26c%3D%27d%27&at=1970-01-01T00%3A00%3A00.000Z&json={"a":1}`,
-    },
-  ]);
-});
-
-test.each([
-  'javascript:alert(1)',
-  '//logs.example',
-  'https://{queue}.example/',
-  'https://a.example{queue}',
-  'http://a/{trace}',
-])('the link %s is refused', (template) =>
-  expect(faultOfLink(template)).toMatch(/must be an http|unknown placeholder/),
-);
