@@ -284,12 +284,16 @@ function shownDetails(
     type: letter.kind,
     headers: traceparent === undefined ? {} : { traceparent },
     template: kinds.get(letter.kind)?.template?.(letter.messageId, letter.source) ?? null,
-    history: events.map(({ bodyBefore, bodyAfter, to: _, ...event }) => ({
-      ...shown(event),
-      action: ACTIONS[event.act],
-      before: shown(event),
-      body_before: textOf(bodyBefore),
-      body_after: textOf(bodyAfter),
-    })),
+    history: events.map((recorded) => {
+      // `to` may have a hidden value, so `createLetterReader` adds it.
+      const { bodyBefore, bodyAfter, to: _, ...event } = recorded;
+      return {
+        ...shown(event),
+        action: ACTIONS[event.act],
+        before: shown(event),
+        body_before: textOf(bodyBefore),
+        body_after: textOf(bodyAfter),
+      };
+    }),
   };
 }
