@@ -60,13 +60,13 @@ const KNOWN_LETTERS = `
     from (select unnest($2::uuid[]) as message_id, false as must_be_open
           union
           select message_id, false from (select distinct * from unnest($3::uuid[], $4::uuid[])) as i (id, body_of)
-           cross join lateral ${lettersWith('id_hash = i.id and body_hash = i.body_of', '2 * cardinality($3)')} alike
+           cross join lateral ${lettersWith('id_hash = i.id and body_hash = i.body_of', '2 * cardinality($3::uuid[])')} alike
           union
           select message_id, true from (select distinct unnest($5::uuid[])) as i (id)
-           cross join lateral ${lettersWith('id_hash = i.id', '2 * cardinality($6)')} by_id
+           cross join lateral ${lettersWith('id_hash = i.id', '2 * cardinality($6::uuid[])')} by_id
           union
           select message_id, true from (select distinct unnest($6::uuid[])) as i (body_of)
-           cross join lateral ${lettersWith('body_hash = i.body_of', '2 * cardinality($6)')} by_body) found
+           cross join lateral ${lettersWith('body_hash = i.body_of', '2 * cardinality($6::uuid[])')} by_body) found
    cross join lateral (select * from ingestion.messages where message_id = found.message_id and cycle > 0 limit 1) m
    cross join lateral (select * from ingestion.letters where message_id = m.message_id limit 1) l
    ${LAST_SEND}
