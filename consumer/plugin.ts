@@ -27,6 +27,8 @@ export interface PartContext extends Pick<ConsumerSetup, 'configuration' | 'kind
   onProblem: (owner: object, problem: string | undefined) => void;
   /** Notifies the listeners of outcomes that the plugin has committed without a handler. */
   onSettled: (attempts: readonly Attempt[]) => void;
+  /** A consumer that runs until it is idle keeps running while `hasWork` resolves with true. */
+  keepRunningWhile: (hasWork: () => Promise<boolean>) => void;
   /** Aborted at shutdown. In-flight work may continue until `cutOff` is aborted. */
   stop: AbortSignal;
   cutOff: AbortSignal;

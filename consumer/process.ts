@@ -216,6 +216,7 @@ export function consumerService(
       run({
         ...{ ...setup, pool, logger, registry, stop: stop.signal, cutOff: cutOff.signal },
         onSettled: events.settled,
+        keepRunningWhile: (hasWork) => void shortRun?.otherWork.push(hasWork),
         isConsuming: () => laneState.outage === undefined,
         onProblem: (owner, problem) => void partProblems.set(owner, problem),
         onState: (problem) => {

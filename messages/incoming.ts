@@ -38,9 +38,8 @@ export interface Incoming {
   /** A UUID that overrides the message ID derived from the key. */
   id?: string | undefined;
   payload: Payload;
-  /** The raw payload. Stored only if decoding failed or `keepsBytes` is set. */
+  /** The raw payload. Stored only if decoding failed. */
   bytes: Buffer;
-  keepsBytes?: boolean | undefined;
   metadata: Metadata;
   traceparent?: string | undefined;
   /** If true, an earlier receiver may have crashed between committing the message and publishing its ticket. */
@@ -147,10 +146,9 @@ const invalid = (message: string): Omit<Dead, 'title'> => ({
 });
 
 export function envelopeOf(id: string, incoming: Incoming): Buffer {
-  const { kind, source, payload, bytes, keepsBytes, metadata } = incoming;
+  const { kind, source, payload, bytes, metadata } = incoming;
   const { json, error } = jsonOf(payload);
-  const isKept = keepsBytes === true || error !== undefined;
-  const received: Received = isKept ? { ...metadata, bytes: bytes.toString('base64'), error } : metadata;
+  const received: Received = error !== undefined ? { ...metadata, bytes: bytes.toString('base64'), error } : metadata;
   return Buffer.from(writeEnvelope({ kind: kind.name, id, source, json, received }));
 }
 

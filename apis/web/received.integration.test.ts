@@ -98,10 +98,10 @@ test('a received letter shows what its sender has sent, however large it is, but
   const metadata = { ...sent, routingKey: 'eu', properties: { appId: 'crm' } };
   const shown = { ...sent, routing_key: 'eu', properties: { appId: 'crm' } };
   const binary = Buffer.from([0xff, 0x00, 0x80]);
-  const large = Buffer.from(JSON.stringify({ text: 'x'.repeat(1_100_000) }));
+  const large = Buffer.from('x'.repeat(1_100_000));
   const exact = await deliver(Buffer.from('{"id": 12345678901234567890}'), { metadata, dead });
   const undecoded = await deliver(binary, { metadata, dead });
-  const huge = await deliver(large, { metadata, dead, keepsBytes: true });
+  const huge = await deliver(large, { metadata, dead });
   const details = (id: string) => ask(LetterDetails, 200, 'GET', `/v0/dead-letters/${id}`);
 
   expect(await details(exact)).toMatchObject({

@@ -32,6 +32,8 @@ export function createShortRun(kinds: Kinds, maxTime: string | undefined, option
     attempts: (): IdleResult['attempts'] => attempts,
     /** Why the last search for due work failed, if it did. */
     failure: undefined as string | undefined,
+    /** Each of these resolves with true while a plugin has due work outside the lanes. */
+    otherWork: [] as (() => Promise<boolean>)[],
     /** Set once the lanes have been idle, so that no handler can still send an event for an overdue wait. */
     hasDrained: false,
     /** When the waits that were postponed until then are due again, according to `performance.now()`. */

@@ -55,6 +55,7 @@ export async function watchUntilIdle(run: ShortRun, context: WatchContext): Prom
 
   async function isIdle(): Promise<boolean> {
     if (!(await lanesAreIdle())) return false;
+    for (const hasWork of run.otherWork) if (await hasWork()) return false;
     const before = run.attempts();
     for (const schedule of context.schedules) schedule.recheck();
     for (const runner of context.runners) await recheckKeyed(pool, runner);

@@ -23,6 +23,9 @@ const AT_ONCE = 8;
 /** How long a shutdown waits for a broker to close our connection, in milliseconds. */
 const CLOSE_TIMEOUT = 1_000;
 
+/** A consumer that runs until it is idle waits this many milliseconds for the rate of a redrive. */
+const LONGEST_IDLE_WAIT = 5_000;
+
 const IN_OUTAGE = 'the consumer that sends these letters waits for RabbitMQ or another server. Run status to see which';
 
 interface Turn extends Memory {
@@ -33,7 +36,7 @@ interface Turn extends Memory {
 
 const keyOf = ({ operation, queueId }: Backlog): string => `${operation?.id ?? 'retries'} to queue ${queueId}`;
 
-export function senderTask(context: DeskContext): Task {
+export function senderTask(context: DeskContext): Task & { hasWork: () => Promise<boolean> } {
   const { kinds, pool, logger, stop, cutOff } = context;
   const turns = new Map<string, Turn>();
   const running = new Set<Promise<unknown>>();
@@ -117,7 +120,19 @@ export function senderTask(context: DeskContext): Task {
     return { nextIn: waits.reduce((shortest, wait) => Math.min(shortest, Math.ceil(wait)), INTERVAL) };
   }
 
+  /** Resolves with true if a backlog is due, unless its lane is paused, or we have found that it has to wait. */
+  async function hasWork(): Promise<boolean> {
+    const paused = await readPausedLanes(pool);
+    return (await readOwnBacklogs()).some(
+      ({ kind, backlog }) =>
+        backlog.dueIn <= (backlog.operation ? LONGEST_IDLE_WAIT : 0) &&
+        !paused.has(context.lanes.of(kind.name)) &&
+        !turns.get(keyOf(backlog))?.failures,
+    );
+  }
+
   return {
+    hasWork,
     name: 'sending letters back',
     interval: INTERVAL,
     maxBackoff: 8 * INTERVAL,

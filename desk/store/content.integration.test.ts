@@ -11,7 +11,7 @@ import { openEndput } from '../../test/harness/databases.ts';
 import { expiryTask } from './expiry.ts';
 import { writeFields } from './fields.ts';
 import { readLetter } from './letters.ts';
-import { insertRetriedLetter, NO_PROPERTIES, rowsOfLetter } from './rows.fixture.ts';
+import { insertRetriedLetter, rowsOfLetter } from './rows.fixture.ts';
 
 const { pool } = await openEndput();
 const { signal: stop } = new AbortController();
@@ -24,8 +24,9 @@ async function insertEdited(given: Parameters<typeof insertRetriedLetter>[1] = {
   const id = await insertRetriedLetter(pool, { body: { card: '4111-current' }, ...given });
   await writeFields(pool, {}, [(await readLetter(pool, id)) ?? expect.unreachable()]);
   await pool.query(
-    'insert into ingestion.letter_edits (message_id, operation, properties, body) values ($1, $1, $2, $3)',
-    [id, NO_PROPERTIES, Buffer.from(JSON.stringify({ card: '4242-earlier' }))],
+    `insert into ingestion.letter_edits (message_id, operation, properties, body, edited_properties, edited_body)
+     select $1, $1, properties, $2, properties, body from ingestion.letters where message_id = $1`,
+    [id, Buffer.from(JSON.stringify({ card: '4242-earlier' }))],
   );
   return id;
 }

@@ -64,7 +64,7 @@ export interface Backlog {
 }
 
 /** While the brake holds retries back, no letter spends another attempt before the others have had theirs. */
-const RANK = 'case when operation is null then cycle else 0 end';
+export const RANK = 'case when operation is null then cycle else 0 end';
 
 const firstAfter = (condition: string) => `
   select ${OPERATION} as operation, queue, ${RANK} as rank, due_at from ingestion.letter_sends

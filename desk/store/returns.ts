@@ -1,13 +1,11 @@
 // Records the letters that we give back to their dead-letter queue. Each return is a row of `letter_sends` with the origin `return`.
 import { bulkOf } from '../../db/bulk.ts';
+import { IS_GIVEN_BACK } from '../../db/destination/dead-letters/letters-sql.ts';
 import { change, ID } from '../../db/destination/messages/change.ts';
 import { escapeDead, writeOrEscape } from '../../db/destination/messages/encoding.ts';
 import { giveBack, type Retaken, takeBack } from '../../db/destination/messages/letter-transitions.ts';
 import { CYCLE_AND_ATTEMPT } from '../../db/destination/messages/transition-parts.ts';
 import { type Database, inTransaction, type Pool, rowsOf } from '../../db/pool.ts';
-
-/** SQL condition on `messages m`. A letter that we have given back is discarded, and only such a letter has `freed_at`. */
-export const IS_GIVEN_BACK = `(m.state = 'discarded' and m.freed_at is not null)`;
 
 const DUE_SEND = `from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle and state = 'due'`;
 

@@ -6,7 +6,7 @@ import { routeBytesOf } from './letters.ts';
 import { findQueueIds } from './queues.ts';
 
 /** These AMQP properties have only their flags, none of which is set. */
-export const NO_PROPERTIES = Buffer.alloc(2);
+const NO_PROPERTIES = Buffer.alloc(2);
 
 /** Adds the rows in `letters` for messages that have died in `queue`. */
 export async function insertContent(

@@ -12,6 +12,7 @@ import { kindsOf } from '../../messages/message-kind.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { readRetrying } from './counts-by-queue.ts';
+import { readNextSends } from './next-sends.ts';
 import { insertRetriedLetter, rowsOfLetter } from './rows.fixture.ts';
 
 const { pool } = await openEndput();
@@ -21,7 +22,7 @@ const context: LaterContext = {
   record: () => Promise.reject(new Error('a letter has no attempt records')),
 };
 const SENT = ['sending', 'queued', 'delivered', 'watching'] as const;
-beforeEach(() => pool.query('delete from ingestion.messages'));
+beforeEach(() => pool.query('delete from ingestion.messages; delete from ingestion.queues'));
 
 const read = async (id: string) => ({
   message: (await rowsOfLetter(pool, 'messages', id))[0],
@@ -106,6 +107,15 @@ test('the sweeper gives an overdue letter no ticket', async () => {
 test('a watched letter is not work that stands still', async () => {
   await insertRetriedLetter(pool, { send: 'watching', dueIn: '-1 hour' });
   expect((await readDueWork(pool)).kinds).toMatchObject([{ kind: 'letters', waiting: 1, firstDue: null }]);
+  expect(await readNextSends(pool)).toEqual(new Map());
+});
+
+test('a due letter is work that can stand still, unless its queue has a reason to wait', async () => {
+  const id = await insertRetriedLetter(pool);
+  await insertRetriedLetter(pool, { dueIn: '1 hour' });
+  expect(await readNextSends(pool)).toEqual(new Map([['letters', `${id} 1`]]));
+  await pool.query(`update ingestion.queues set retries_wait_for = 'it has no consumer'`);
+  expect(await readNextSends(pool)).toEqual(new Map());
 });
 
 test('the backlog has the letters that are due to be sent, but not those that we watch', async () => {

@@ -11,7 +11,9 @@ import { orphansTask } from './desk-kind.ts';
 export const runDesk: ConsumerPart = async (context) => {
   const { logger, onState, stop } = context;
   const tasks = createTasks(logger);
-  tasks.start(senderTask(context), orphansTask(context), fieldsTask(context), expiryTask(context.pool, context.kinds));
+  const sender = senderTask(context);
+  context.keepRunningWhile(sender.hasWork);
+  tasks.start(sender, orphansTask(context), fieldsTask(context), expiryTask(context.pool, context.kinds));
   try {
     await readDeadLetterQueues(context, onState);
     // The readers return at once if this consumer serves none of their lanes.

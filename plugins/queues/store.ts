@@ -1,6 +1,6 @@
 import type { Message } from 'amqplib';
 import { findCrashers } from '../../consumer/quarantine/reading.ts';
-import { type BeforeCommit, type Receipt, receive } from '../../db/destination/messages/receive.ts';
+import { type Receipt, receive } from '../../db/destination/messages/receive.ts';
 import type { Pool } from '../../db/pool.ts';
 import { idOfBytes, idOfName } from '../../messages/body.ts';
 import { DEAD_OF_READING } from '../../messages/content.ts';
@@ -50,7 +50,7 @@ export async function storeDeliveries(deliveries: readonly Message[], options: S
 /** Stores messages, retrying any that the destination rejects. Resolves with the receipts in input order. */
 export async function receiveAll(
   messages: readonly ReceivedMessage[],
-  { pool, retry, beforeCommit }: Pick<StoreOptions, 'pool' | 'retry'> & { beforeCommit?: BeforeCommit | undefined },
+  { pool, retry, beforeCommit }: Pick<StoreOptions, 'pool' | 'retry' | 'beforeCommit'>,
 ): Promise<Receipt[]> {
   const done = new Map<ReceivedMessage, Receipt>();
   await retry(async () => {

@@ -19,6 +19,7 @@ const PLACES = {
   ],
   overdue: ['lane', `A message is overdue, and the sweeper has not queued it again. ${CHECK_CONSUMERS}`],
   kind: ['kind', 'Messages wait, but no running consumer has this kind. Deploy a config that has it.'],
+  letters: ['kind', `Letters are due, but no consumer sends them back. ${CHECK_CONSUMERS}`],
   operation: ['operation', 'Check the logs of the web processes, or cancel it.'],
   waits: ['queue', `No consumer checks the waits of steps, so they last until their deadlines. ${CHECK_CONSUMERS}`],
 } as const satisfies Record<Standstill['place'], [keyof Fields, string]>;
@@ -26,7 +27,8 @@ const PLACES = {
 /** Whether another problem already says why this work waits. */
 function isExplained({ place, name }: Standstill, { lanes, kinds, standstills = [] }: Facts): boolean {
   if (place === 'waits') return lanes.every(({ consumers }) => !consumers);
-  if (place === 'kind') return kinds.some(({ kind, lane }) => kind === name && !lane?.consumers);
+  if (place === 'letters' && standstills.some((one) => one.place === 'kind' && one.name === name)) return true;
+  if (place === 'kind' || place === 'letters') return kinds.some(({ kind, lane }) => kind === name && !lane?.consumers);
   if (place === 'queue') {
     const unread = lanes.filter((lane) => lane.consumers === 0 && lane.kinds.length > 0);
     return unread.some((lane) => QUEUES.some((queueOf) => name.endsWith(queueOf(lane.name).unprefixed)));

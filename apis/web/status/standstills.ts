@@ -7,6 +7,7 @@ import {
   readDueWork,
   type Sighting,
 } from '../../../db/destination/status/waiting-work.ts';
+import { readNextSends } from '../../../desk/store/next-sends.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
 import { intakeQueue, laneQueue, realName } from '../../../rabbitmq/topology.ts';
 import { sumOf } from '../by-kind.ts';
@@ -20,6 +21,8 @@ const NEVER = 100 * 365 * 86_400_000;
 
 export interface WorkReads extends DueWork {
   activity: readonly Activity[];
+  /** Identifies the letters that each kind should send back next. */
+  nextSends: ReadonlyMap<string, string>;
   /** Keyed by their names in the broker. */
   queues: ReadonlyMap<string, ConsumedQueue>;
   prefix: string;
@@ -34,6 +37,7 @@ export async function lookForWork(
     queues: await queues.readConsumed(),
     ...(await readDueWork(pool)),
     activity: await readActivity(pool),
+    nextSends: await readNextSends(pool),
   };
   await noteSightings(pool, sightingsOf({ ...reads, prefix }, lanes));
 }
@@ -70,6 +74,7 @@ function inLane(lane: DueWork['lanes'][number], reads: WorkReads, lanes: Lanes):
   if (own?.ready) found.push(sighting('depth', name, '', { queued: own.ready, allowed: NEVER }));
   if (lane.mustWait) return found;
 
+  for (const [kind, next] of reads.nextSends) if (lanes.of(kind) === name) found.push(sighting('letters', kind, next));
   const allowed = ALLOWED + (lanes.all.get(name)?.rate?.milliseconds ?? 0);
   const { ready = 0, unacknowledged = 0, acknowledged = 0 } = own?.consumers ? own : {};
   const inFlight = sumOf(activity, 'inFlight');

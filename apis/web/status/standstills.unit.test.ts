@@ -13,6 +13,7 @@ function sightingsAfter(acknowledged: number, isRunnable: boolean, place = 'lane
       queues,
       kinds: [],
       activity: [],
+      nextSends: new Map(),
       operations: [],
       hasClaims: false,
       firstWaitChange: null,
@@ -31,4 +32,14 @@ test('acknowledged deliveries count as movement, but not while messages stand st
 test('the length of the queue of a lane is noted for autoscalers', () => {
   expect(sightingsAfter(2, true, 'depth')).toMatchObject([{ name: 'mail', queued: 7 }]);
   expect(sightingsAfter(9, true, 'depth')).toEqual([]);
+});
+
+test.each([
+  [false, [{ place: 'letters', name: 'billing.dlq', progress: '"a letter"' }]],
+  [true, []],
+])('letters that are due can stand still, unless their lane is paused: %s', (mustWait, expected) => {
+  const lane = { name: 'letters', kinds: [], mustWait, hasLeases: false, isRunnable: false, firstPending: null };
+  const idle = { queues: new Map(), kinds: [], activity: [], operations: [], hasClaims: false, firstWaitChange: null };
+  const reads = { ...idle, lanes: [lane], nextSends: new Map([['billing.dlq', 'a letter']]), prefix: '' };
+  expect(sightingsOf(reads, { ...lanes, of: () => 'letters' })).toMatchObject(expected);
 });

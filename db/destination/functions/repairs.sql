@@ -14,6 +14,7 @@ begin
     ('ingestion.line_place_seq', (select max(place & ((1::bigint << 48) - 1))
                                     from (select place from ingestion.line union all select place from ingestion.debounced) p)),
     ('ingestion.notifications_place_seq', (select max(place) from ingestion.notifications)),
+    ('ingestion.queues_id_seq', (select max(id) from ingestion.queues)),
     ('ingestion.wait_changes_n_seq', (select max(n) from ingestion.wait_changes))
   ) s (sequence, used) where used > coalesce(pg_sequence_last_value(sequence::regclass), 0);
   -- This one counts down, and wraps around. Slots that are far ahead of it are left from its previous round.

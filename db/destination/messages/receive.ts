@@ -3,7 +3,7 @@
 import type { ReceivedMessage } from '../../../messages/incoming.ts';
 import { isScheduled } from '../../../messages/placement.ts';
 import { refusalOf } from '../../errors.ts';
-import { inTransaction, isolateRefused, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { inTransaction, isolateRefused, type Pool, rowsOf } from '../../pool.ts';
 import { countFitting, receiveStatement } from './accept.ts';
 import { escapeDead, escapeMessage, writeOrEscape } from './encoding.ts';
 
@@ -18,17 +18,14 @@ export interface Receipt {
   error?: string;
 }
 
-export type BeforeCommit = (client: PoolClient, inserted: string[]) => void | Promise<void>;
-
 /**
  * Stores new messages and resolves with one receipt per input message, in order. Rejects if the destination is unavailable. Any messages
- * stored before the failure count as duplicates on retry. `beforeCommit` gets the IDs that a statement has inserted, and can write
- * more in its transaction, or throw to roll it back.
+ * stored before the failure count as duplicates on retry. `beforeCommit` can throw to roll back a statement.
  */
 export async function receive(
   pool: Pool,
   messages: readonly ReceivedMessage[],
-  beforeCommit?: BeforeCommit,
+  beforeCommit?: () => void,
 ): Promise<Receipt[]> {
   const receipts: Receipt[] = [];
   // `writeOrEscape` and `isolateRefused` both preserve order when splitting a batch, so the receipts line up with the messages.
@@ -54,11 +51,7 @@ const escapeReceived = (message: ReceivedMessage, withNames: boolean): ReceivedM
 });
 
 /** Writes the batch atomically, in a single statement. */
-async function insert(
-  pool: Pool,
-  messages: readonly ReceivedMessage[],
-  beforeCommit?: BeforeCommit,
-): Promise<Receipt[]> {
+async function insert(pool: Pool, messages: readonly ReceivedMessage[], beforeCommit?: () => void): Promise<Receipt[]> {
   const known = await readKnown(pool, messages);
   const seen = new Set<string>();
   const given = messages.map((message, n) => {
@@ -77,7 +70,7 @@ async function insert(
   const rows = beforeCommit
     ? await inTransaction(pool, async (client) => {
         const written = await rowsOf<[string]>(client, query);
-        await beforeCommit(client, written.flat());
+        beforeCommit();
         return written;
       })
     : await rowsOf<[string]>(pool, query);

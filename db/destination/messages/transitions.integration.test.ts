@@ -112,6 +112,12 @@ const action = (transition: typeof transitions.redrive, state: MessageState, row
   unless: ['revision = 8'],
 });
 
+const nextDeathOf = (before: KeptMessage, retry: ofLetters.LetterDeath['retry']) => ({
+  ...{ messageId: before.messageId, before, retry, error: dead.error, title: 'new', diedAt: undefined },
+  foreign: { queue: 'new', death: 'expired' } as const,
+});
+const NEW_DEATH = { ...NEW_ERROR, title: 'new', died_in: 'new', died_of: 'expired' };
+
 const CASES: Record<string, Case> = {
   countCrash: { run: apply(transitions.countCrash), changes: { waiting: { deaths: 2 } }, unless: MOVED },
   uncountCrash: {
@@ -148,27 +154,17 @@ const CASES: Record<string, Case> = {
     changes: { waiting: NEW_CYCLE },
   },
   markDead: {
-    run: apply(transitions.markDead),
+    run: (message) => change(pool, transitions.markDead, [nextDeathOf(message, undefined)]),
     changes: from(STATES, {
-      ...{ ...REVISED, ...NEW_BODY, state: 'dead', attempt: 4, deaths: 0, due_at: null, died_at: 'now' },
-      ...{ reason: dead.reason, error_kind: 'invalid_message', error_message: 'new', error_stack: 'new', title: 'new' },
-      ...{ ...PLACED, notified: ['new'] },
-      cause_key: uuidOf(causeKey(dead.reason, 'invalid_message', 'new')),
-      failures: expect.stringMatching(/^old\n\[2,4,.*"new"/),
+      ...{ ...REVISED, ...NEW_DEATH, state: 'dead', attempt: 4, due_at: null, died_at: 'now' },
+      ...{ reason: 'attempts_exhausted', cause_key: uuidOf(causeKey('attempts_exhausted', 'invalid_message', 'new')) },
     }),
     unless: [...MOVED, 'erased_cycle = cycle'],
   },
   retryLetter: {
-    run: (message) => {
-      const arrived = { ...newer(message), placement: { ...placement, at: new Date() } };
-      return change(pool, transitions.retryLetter, [{ ...message, arrived, dead, retry: { cycle: 3, delay: 0 } }]);
-    },
+    run: (message) => change(pool, transitions.retryLetter, [nextDeathOf(message, { cycle: 3, delay: 86_400_000 })]),
     given: { operation: null },
-    changes: from(['waiting', 'stored', 'dead'], {
-      ...{ ...NEW_CYCLE, ...PLACED, ...NEW_BODY, attempt: 1, notified: ['new'] },
-      ...{ error_kind: 'invalid_message', error_message: 'new', error_stack: 'new' },
-      failures: expect.stringMatching(/^old\n\[3,1,.*"new"/),
-    }),
+    changes: from(['waiting', 'stored', 'dead'], { ...NEW_CYCLE, ...NEW_DEATH, attempt: 1, due_at: 'future' }),
     unless: [...MOVED, 'erased_cycle = cycle', 'operation = message_id'],
   },
   endWatch: {
@@ -369,7 +365,7 @@ const CASES: Record<string, Case> = {
 };
 
 test('the table has every transition', () => {
-  expect(Object.keys(transitions).filter((name) => !(name in CASES))).toEqual([]);
+  expect(Object.keys(transitions).filter((name) => name !== 'DEATH' && !(name in CASES))).toEqual([]);
 });
 
 testChanges(pool, CASES);

@@ -10,7 +10,7 @@ import { WITHOUT_STANDBY } from './reports.ts';
 /** Work that waits in one place. It has moved if `progress` has changed, or if `queued` has fallen. */
 export interface Sighting {
   /** `depth` is the length of a lane's queue, for autoscalers. It never counts as a standstill. */
-  place: 'depth' | 'queue' | 'intake' | 'lane' | 'overdue' | 'kind' | 'operation' | 'waits';
+  place: 'depth' | 'queue' | 'intake' | 'lane' | 'overdue' | 'kind' | 'letters' | 'operation' | 'waits';
   name: string;
   progress: string;
   queued: number;
