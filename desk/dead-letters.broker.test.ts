@@ -1,6 +1,5 @@
 import type { Message } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { forgetBodies } from '../db/destination/messages/bodies.ts';
 import { readOperation } from '../db/destination/dead-letters/operations.ts';
 import { importQueue, previewImport } from '../index.ts';
 import { rawPropertiesOf, splitProperties } from '../rabbitmq/raw-properties.ts';
@@ -145,7 +144,8 @@ for (const { title, broker } of eachBroker()) {
       }
       await system.take('listener');
       await system.untilLetters('listener', [{ state: 'stored' }]);
-      expect(await system.daysKept('listener')).toBe(30);
+      expect(await system.hasContentAfter('listener', 29.9)).toBe(true);
+      expect(await system.hasContentAfter('listener', 30.1)).toBe(false);
     });
 
     test('stay dead if their routing key is unknown, and the broker would drop them without it', async () => {
@@ -164,14 +164,11 @@ for (const { title, broker } of eachBroker()) {
     });
 
     test('can be sent again for seven days, but only on request', async () => {
-      const { pool } = system;
-      const cleanUp = () => forgetBodies(pool, -60_000, new AbortController().signal);
       await system.declare('twice', 'brief.dlq');
       system.channel.publish('events', 'to.twice', Buffer.from('once more'));
       await roundTrip('twice');
       await system.untilLetters('twice', [{ state: 'stored' }]);
-      await cleanUp();
-      expect(await system.daysKept('twice')).toBe(7);
+      expect(await system.hasContentAfter('twice', 6.9)).toBe(true);
       expect(await system.requestRedrive('twice', { dry_run: true })).toMatchObject({ count: 0 });
       expect(await system.requestRedrive('twice', { again: true, dry_run: true })).toMatchObject({
         count: 1,
@@ -181,9 +178,7 @@ for (const { title, broker } of eachBroker()) {
       expect((await system.take('twice')).content.toString()).toBe('once more');
       await system.untilLetters('twice', [{ state: 'stored', cycle: 2 }]);
 
-      await pool.query(`update ingestion.message_bodies set kept_until = kept_until - interval '8 days'`);
-      await cleanUp();
-      expect(await system.daysKept('twice')).toBeUndefined();
+      expect(await system.hasContentAfter('twice', 7.1)).toBe(false);
       expect(JSON.stringify(await system.requestRedrive('twice', { again: true }))).toContain('still has its body');
     });
 
@@ -216,8 +211,9 @@ for (const { title, broker } of eachBroker()) {
       await system.reject('person');
       await system.untilLetters('person next', [{ state: 'dead' }]);
       expect(await system.letters('person')).toHaveLength(1);
-      const text = `select encode(route, 'escape') as route from ingestion.sent_letters where message_id = any ($1)`;
-      expect((await system.pool.query(text, [messageIds])).rows).toEqual([{ route: '{"queue":"person"}' }]);
+      const text = `select l.route as read, s.route as sent from ingestion.letters l join ingestion.letter_sends s using (message_id)
+                     where message_id = any ($1)`;
+      expect((await system.pool.query(text, [messageIds])).rows).toEqual([{ read: null, sent: null }]);
     });
 
     test('get their retries back and are recognized after them, if they are tasks of Dramatiq', async () => {

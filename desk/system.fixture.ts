@@ -6,6 +6,7 @@ import { expect } from 'vitest';
 import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { startOperation } from '../db/destination/dead-letters/commands.ts';
 import { createWebPool } from '../db/destination/pool.ts';
+import { hasRow } from '../db/pool.ts';
 import { deadLettersOf, defineConfig, defineKind, startConsumer, startWeb, Type } from '../index.ts';
 import type { AnyKind } from '../messages/message-kind.ts';
 import { openConnection } from '../rabbitmq/connection.ts';
@@ -16,6 +17,7 @@ import { eventually } from '../test/harness/eventually.ts';
 import { callManagement } from '../test/harness/management.ts';
 import { OPEN_DESK, OPERATOR, PASSWORD } from '../test/harness/secret.ts';
 import { createVhost, type RunningBroker } from '../test/harness/vhosts.ts';
+import { expiryTask } from './store/expiry.ts';
 
 /** The first example of the checklist, which is for the queues `billing` and `billing.dlq`, and the exchange `events`. */
 function documentedPermissions() {
@@ -149,10 +151,14 @@ export async function startSystem(broker: RunningBroker, { kinds, prepare, hasOw
     },
     untilLetters: (title: string, expected: Partial<Letter>[]) =>
       eventually(async () => expect(await letters(title)).toMatchObject(expected)),
-    async daysKept(title: string) {
-      const text = `select round(extract(epoch from kept_until - now()) / 86400)::int as days
-                      from ingestion.messages join ingestion.message_bodies using (message_id) where title = $1`;
-      return (await pool.query<{ days: number }>(text, [title])).rows[0]?.days;
+    /** Pretends that a letter was stored so many days ago, and resolves with whether it then still has its content. */
+    async hasContentAfter(title: string, days: number) {
+      const age = `update ingestion.messages set changed_at = now() - $2 * interval '1 day' where title = $1`;
+      await pool.query(age, [title, days]);
+      await expiryTask(pool, config.kinds).runOnce(new AbortController().signal);
+      const text =
+        'select from ingestion.messages join ingestion.letters using (message_id) where title = $1 and body is not null';
+      return hasRow(pool, text, [title]);
     },
     /** Resolves with the body of the response. */
     requestRedrive(title: string, more: object) {
