@@ -26,6 +26,14 @@ declare module '../messages/plugin.ts' {
   }
 }
 
+/** A step that works in batches resolves with this until it is complete. It then runs again, in a new transaction. It must be alone in its list. */
+export class Unfinished {
+  readonly progress: string;
+  constructor(progress: string) {
+    this.progress = progress;
+  }
+}
+
 /** A pending schema change, such as `migration 0002_format`. */
 export interface Step {
   name: string;
@@ -55,10 +63,14 @@ export interface Store {
 
 export const namesOf = (steps: Steps): string[] => steps.flat().map(({ name }) => name);
 
-interface MigrationOptions {
+export interface MigrationOptions {
   logger: Logger;
-  /** Called before each step. The default logs the step's name, or one line for all steps of a new schema. */
+  /** Called before each step, and with the progress of a long one. The default logs the step's name, or one line for all steps of a new schema. */
   onStep?: (name: string) => void;
+  /** Called after each batch of a long step, with the step's name and its progress. The log gets that every few seconds. */
+  onProgress?: ((progress: string) => void) | undefined;
+  /** Ends a long step after its current batch. `runSteps` then rejects, and the next run continues from there. */
+  stop?: AbortSignal | undefined;
   /** If false (`MIGRATE=off`), pending steps are not run, and `runSteps` rejects with a `CodedError` that lists them. */
   migrates?: boolean;
   /** The response timeout in milliseconds. It does not apply while a step runs. */
@@ -70,6 +82,9 @@ interface MigrationOptions {
 /** The default response timeout, in milliseconds. Must exceed the 30 s lock timeout. */
 const TIMEOUT = 35_000;
 
+/** How often to log the progress of a long step, in milliseconds. */
+const PROGRESS_INTERVAL = 5_000;
+
 const MIGRATE_IS_OFF =
   'The database is not up to date, and MIGRATE is off. Run order-ingestion migrate, and this process continues automatically. Missing: ';
 
@@ -77,19 +92,29 @@ const MIGRATE_IS_OFF =
 export const runSteps = (
   url: string,
   { findSteps, schemaFile, beforeTransaction }: Store,
-  { logger, onStep, migrates = true, timeout = TIMEOUT, share }: MigrationOptions,
+  { logger, onStep, onProgress, stop, migrates = true, timeout = TIMEOUT, share }: MigrationOptions,
 ): Promise<string[]> =>
   withMigrationClient(url, { logger, timeout, share }, async (client) => {
     const done: Step[] = [];
     const steps = await findSteps(client);
     const announce = onStep ?? stepLogger(logger, steps);
+    async function runToEnd(together: readonly Step[]): Promise<void> {
+      let progress = await runAsOne(client, together, { onStep: announce, beforeTransaction });
+      for (let loggedAt = performance.now(); progress !== undefined;) {
+        onProgress?.(progress);
+        if (performance.now() - loggedAt >= PROGRESS_INTERVAL) {
+          (onStep ?? logger.info.bind(logger))(progress);
+          loggedAt = performance.now();
+        }
+        stop?.throwIfAborted();
+        progress = await runAsOne(client, together, { beforeTransaction });
+      }
+    }
     async function migrate(): Promise<void> {
       for (const together of (await findSteps(client)).flatMap(splitAtConcurrent)) {
         // A step may rewrite a large table, so it has no timeout.
         socketOf(client).setTimeout(0);
-        await runAsOne(client, together, { onStep: announce, beforeTransaction }).finally(() =>
-          socketOf(client).setTimeout(timeout),
-        );
+        await runToEnd(together).finally(() => socketOf(client).setTimeout(timeout));
         done.push(...together);
       }
     }
@@ -163,19 +188,22 @@ const BUILD_DIRECTLY =
 /** How long a step keeps trying to get its locks, in milliseconds. */
 const LOCK_WAIT = 30_000;
 
+/** Resolves with the progress of a step that has to run again. */
 async function runAsOne(
   client: pg.Client,
   steps: readonly Step[],
-  hooks: Pick<Store, 'beforeTransaction'> & { onStep: (name: string) => void },
+  hooks: Pick<Store, 'beforeTransaction'> & Pick<MigrationOptions, 'onStep'>,
   attempts = 5,
   deadline = performance.now() + LOCK_WAIT,
-): Promise<void> {
+): Promise<string | undefined> {
   const began = performance.now();
   let [current] = steps;
+  let progress: string | undefined;
   const run = async () => {
     for (current of steps) {
-      hooks.onStep(current.name);
-      await current.run();
+      hooks.onStep?.(current.name);
+      const result = await current.run();
+      if (result instanceof Unfinished) progress = `${current.name}: ${result.progress}`;
     }
   };
   try {
@@ -185,6 +213,7 @@ async function runAsOne(
         await hooks.beforeTransaction?.(client);
         await run();
       });
+    return progress;
   } catch (error) {
     if (!isDatabaseError(error)) throw error;
     // Running processes may lock the tables in a different order, so we retry after a deadlock.

@@ -1,12 +1,11 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { reportOf } from '../apis/web/notifications/report.ts';
 import { askBalance } from '../cli/api-client/balance.ts';
 import { listCauses, showLetter } from '../cli/api-client/letters.ts';
 import { showStatus } from '../cli/api-client/status.ts';
 import { runAction } from '../cli/api-client/terminal.fixture.ts';
 import { findExample } from '../db/destination/notifications/problems.ts';
-import { deadLettersOf, startConsumer } from '../index.ts';
+import { deadLettersOf } from '../index.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { installedBroker } from '../test/harness/vhosts.ts';
 import { startService } from './service.fixture.ts';
@@ -86,13 +85,6 @@ test('commands and notifications speak of queues, and not of kinds, lanes or att
   expect([status, causes, books, letter.split('BODY')[0], ...facts].join('\n')).not.toMatch(
     /\b(kinds?|lanes?|stored|attempts_exhausted)\b/i,
   );
-});
-
-test('a consumer adds the queue to the letters that an older release has stored', async () => {
-  await system.pool.query(`update ingestion.messages set died_in = null, died_of = null where state = 'dead'`);
-  await eventually(async () => expect(await ranking()).not.toMatchObject(RANKING));
-  const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
-  await eventually(async () => expect(await ranking()).toMatchObject(RANKING)).finally(() => consumer.stop());
 });
 
 test('an operation on one queue leaves the others alone', async () => {

@@ -1,8 +1,5 @@
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
-import { deadLettersOf, startConsumer } from '../index.ts';
-import { causeKey } from '../messages/cause.ts';
-import { eventually } from '../test/harness/eventually.ts';
+import { describe, expect, test } from 'vitest';
+import { deadLettersOf } from '../index.ts';
 import { eachBroker } from '../test/harness/vhosts.ts';
 import { fill, systemFor } from '../plugins/queues/hazards.fixture.ts';
 
@@ -35,31 +32,6 @@ for (const { title, broker } of eachBroker()) {
       };
       await system.untilLetters('', [refused, refused, refused]);
       expect(await system.facts()).toEqual(system.before);
-    });
-
-    test('is restored in the letters of release 1.7.0', async () => {
-      const system = await start();
-      const { pool } = system;
-      await system.redrive('billing.dlq c');
-      await system.untilLetters('billing.dlq c', [{ send: 'not_sent' }]);
-      await system.consumer.stop();
-      const mix = (name: string, error: string, more = '') =>
-        pool.query(
-          `update ingestion.messages set error_message = $2, cause_key = $3, not_retried = null ${more} where title = $1`,
-          [`billing.dlq ${name}`, error, causeKey('attempts_exhausted', 'transient', error)],
-        );
-      await mix('a', 'card declined (not retried: its service has already given up)');
-      await mix('c', 'it was not sent back: no queue', ', error_stack = null, died_at = now()');
-      await pool.query(`
-        delete from ingestion.letter_sends;
-        update ingestion.acts set died_at = date_trunc('ms', died_at) + interval '0.501 ms';
-        update ingestion.acts set error_message = error_message || ' (not retried: its service has already given up)'`);
-
-      const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
-      onTestFinished(() => consumer.stop());
-      await eventually(async () => expect(await system.facts()).toEqual(system.before));
-      await system.untilLetters('billing.dlq c', [{ send: 'not_sent', why: 'no queue' }]);
-      expect(await system.countCauses()).toBe(2);
     });
   });
 }

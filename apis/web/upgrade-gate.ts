@@ -1,5 +1,5 @@
 // A web process serves requests and runs tasks before it is ready. They must leave a destination alone that still has an older format.
-import { hasOlderFormat } from '../../db/destination/upgrade.ts';
+import { isUpgradePending } from '../../db/destination/upgrade.ts';
 import type { Pool } from '../../db/pool.ts';
 import { inTime, shareReading } from '../../runtime/abort.ts';
 import type { Task } from '../../runtime/tasks.ts';
@@ -13,7 +13,7 @@ const INTERVAL = 1_000;
 export function createUpgradeGate(pool: Pool) {
   let isUpgraded = false;
   const check = shareReading(
-    () => hasOlderFormat(pool),
+    () => isUpgradePending(pool),
     () => 0,
   );
 

@@ -22,6 +22,8 @@ const isDamage = (error: unknown): boolean =>
 
 function warningFor(error: unknown): string {
   if (error instanceof OlderProcessError) return 'waiting to upgrade the destination database';
+  if (error instanceof CodedError && error.code === 'MIGRATIONS_RUNNING')
+    return 'waiting for the migration of another process';
   return isDamage(error) ? DAMAGED : 'consuming is paused until the servers respond';
 }
 
@@ -70,7 +72,11 @@ export function consumeWhilePossible(
       // Repeat the setup after an outage, because the database may have been replaced. Skip kinds whose table is unusable, so that a
       // dropped table neither stops the other kinds nor is silently recreated empty.
       const working = new Map([...kinds].filter(([name]) => !tables.isBlocked(name)));
-      await prepareDestination(configuration.destinationUrl, working, logger, migrates, context.shares.own);
+      await prepareDestination(configuration.destinationUrl, working, logger, migrates, {
+        share: context.shares.own,
+        stop,
+        onProgress: (progress) => report(prefix + progress, false),
+      });
       await probeDestination(pool);
       await context.join(configuration.lanes);
       const selected = lanes.select(configuration.lanes);

@@ -1,11 +1,19 @@
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type pg from 'pg';
-import type { Share } from '../budget.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { CodedError } from '../../runtime/errors.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import { findFiles, listRun, runFile, runSteps, type Step, type Steps, type Store } from '../migrate.ts';
+import {
+  findFiles,
+  listRun,
+  runFile,
+  runSteps,
+  type MigrationOptions,
+  type Step,
+  type Steps,
+  type Store,
+} from '../migrate.ts';
 import { findOwnSteps } from '../own-schema.ts';
 import { rowsOf } from '../pool.ts';
 import type { Functions, OwnSchema } from '../schema/description.ts';
@@ -115,13 +123,24 @@ async function keepSearchPath(client: pg.Client): Promise<void> {
   for (const { name } of functions) await client.query(`alter function ${name} set search_path from current`);
 }
 
-/** Creates missing tables and runs pending migrations. Concurrent runs are serialized. */
+/**
+ * Creates missing tables and runs pending migrations. If another process is migrating, a command waits for it. A service passes `service`,
+ * and gets a `CodedError` after 30 seconds instead, so that it can report why it is not ready before it tries again.
+ */
 export async function prepareDestination(
   url: string,
   kinds: Kinds,
   logger: Logger,
   migrates = true,
-  share?: Share,
+  service?: Pick<MigrationOptions, 'share' | 'onProgress' | 'stop'>,
 ): Promise<void> {
-  await runSteps(url, destinationStore(kinds), { logger, migrates, share });
+  for (;;) {
+    try {
+      await runSteps(url, destinationStore(kinds), { ...service, logger, migrates });
+      return;
+    } catch (error) {
+      if (service || !(error instanceof CodedError && error.code === 'MIGRATIONS_RUNNING')) throw error;
+      logger.warn(`${error.message}: waiting for it`);
+    }
+  }
 }

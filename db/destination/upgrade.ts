@@ -5,6 +5,7 @@ import { FORMAT } from '../../runtime/format.ts';
 import { type Database, hasRow, relationExists, rowsOf } from '../pool.ts';
 import { isShared } from '../session.ts';
 import { hasTablesInPublic, UNLISTED_SESSIONS, UNNUMBERED_SESSION } from './migrations/older-sessions.ts';
+import { LAST_REWRITE } from './migrations/rewrites.ts';
 import { PRESENCE_TTL } from './status/presence.ts';
 
 const NAMED_PROCESSES = 10;
@@ -21,9 +22,13 @@ export class OlderProcessError extends CodedError {
   }
 }
 
-/** Rejects if the database does not have our tables. */
-export const hasOlderFormat = (database: Database): Promise<boolean> =>
+const hasOlderFormat = (database: Database): Promise<boolean> =>
   hasRow(database, 'select from ingestion.store_format where format < $1', [FORMAT.format]);
+
+/** Whether the upgrade has not begun, or is still moving data. Rejects if the database does not have our tables. */
+export const isUpgradePending = async (database: Database): Promise<boolean> =>
+  (await hasOlderFormat(database)) ||
+  !(await hasRow(database, 'select from ingestion.migrations where name = $1', [LAST_REWRITE]));
 
 const needsUpgrade = async (client: pg.Client): Promise<boolean> =>
   (await relationExists(client, 'ingestion.store_format')) ? hasOlderFormat(client) : hasTablesInPublic(client);

@@ -2,7 +2,7 @@ import { describeQueues } from '../../apis/web/desk/describe.ts';
 import { sendsInFeedTask } from '../../apis/web/desk/feed.ts';
 import { noticesOfPatterns, sourcesOfDesk } from '../../apis/web/desk/sources.ts';
 import type { WebPart } from '../../apis/web/plugin.ts';
-import { noticesOfCopies } from './migrations/discarded-copies.ts';
+import { noticesOfCopies } from '../../apis/web/desk/discarded-copies.ts';
 
 export const deskPart: WebPart = {
   sources: sourcesOfDesk,

@@ -45,7 +45,10 @@ export async function readFacts({ ask, download }: RunningDesk, id: string) {
     error_message,
     body_hash: original.ok ? createHash('sha256').update(bytes).digest('hex') : null,
     history: history.map(({ action, comment, to }) => ({ action, comment, to })),
-    sends: sends.map(({ cycle, origin, state, queue }) => ({ cycle, origin, state, queue })),
+    // A dump lists only the sends that have started.
+    sends: sends
+      .filter(({ state }) => state !== 'due')
+      .map(({ cycle, origin, state, queue }) => ({ cycle, origin, state, queue })),
   };
 }
 

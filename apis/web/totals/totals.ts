@@ -60,11 +60,15 @@ export function pauseAfter(durations: readonly number[]): number {
 /** The destination is reported as unavailable if it doesn't respond within this many milliseconds. */
 const SILENCE = 5_000;
 
+const NOT_READY = 'the destination database is not ready: ';
+
 /** Keeps the totals and the plugins' lists in the feed up to date. */
 export async function feedTotalsTask(options: {
   url: string;
   /** The share of the budget for migrations. */
   share?: Share;
+  /** Interrupts a long migration. */
+  stop?: AbortSignal;
   /** False when `MIGRATE=off`. */
   migrates?: boolean;
   pool: Pool;
@@ -123,7 +127,11 @@ export async function feedTotalsTask(options: {
       try {
         if (before !== 'up') {
           // Repeat the setup after an outage, because the database may have been replaced.
-          await prepareDestination(url, kinds, logger, migrates, options.share);
+          await prepareDestination(url, kinds, logger, migrates, {
+            share: options.share,
+            stop: options.stop,
+            onProgress: (progress) => options.onState(NOT_READY + progress),
+          });
           await options.prepare();
           wasNew = true;
         }
@@ -131,7 +139,7 @@ export async function feedTotalsTask(options: {
       } catch (error) {
         state = 'failed';
         if (!isProgrammingError(error)) reportOutage();
-        options.onState(explainFailure(error, 'the destination database is not ready: '));
+        options.onState(explainFailure(error, NOT_READY));
         throw error;
       }
       if (before === 'failed') logger.info('the destination database responds again');

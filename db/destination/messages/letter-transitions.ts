@@ -2,7 +2,6 @@
 import { causeKey } from '../../../messages/cause.ts';
 import type { Failure } from '../../../messages/failure.ts';
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
-import type { NotRetried } from '../../../messages/letter-facts.ts';
 import type { Dead, Message } from '../../../messages/message.ts';
 import { type Columns, columnsVia } from '../../bulk.ts';
 import { cleared, copied, type Identified, type Transition } from './change.ts';
@@ -148,44 +147,4 @@ export const takeBack: Transition<Retaken> = {
     due_at: 'i.retry_at',
     freed_at: 'null',
   },
-};
-
-/** `diedAt` is in epoch milliseconds. Without it or without a `stack`, the letter keeps what it has. */
-export interface RestoredError extends Identified {
-  revision: number;
-  message: string;
-  stack: string | undefined;
-  notRetried: NotRetried | undefined;
-  diedAt: number | undefined;
-}
-
-/** For the migration of letters: leaves only the service's error in a text that also has words of ours. */
-export const restoreError: Transition<RestoredError> = {
-  from: ['dead', 'discarded'],
-  input: {
-    revision: ['int4', ({ revision }) => revision],
-    error_message: ['text', ({ message }) => message],
-    error_stack: ['text', ({ stack }) => stack],
-    cause_key: ['uuid', ({ message }) => causeKey('attempts_exhausted', 'transient', message)],
-    not_retried: ['text', ({ notRetried }) => notRetried],
-    died_at: ['timestamptz', ({ diedAt }) => diedAt],
-  },
-  where: `m.revision = i.revision and m.reason = 'attempts_exhausted'`,
-  set: {
-    error_message: 'i.error_message',
-    error_stack: 'coalesce(i.error_stack, m.error_stack)',
-    cause_key: 'i.cause_key',
-    not_retried: 'i.not_retried',
-    died_at: 'coalesce(i.died_at, m.died_at)',
-  },
-  notifies: false,
-};
-
-/** For the migration of letters: adds where and how a letter died. */
-export const noteDeath: Transition<Pick<Message, 'messageId'> & Pick<Dead, 'foreign'>> = {
-  from: ['dead', 'discarded'],
-  input: DIED,
-  where: 'm.died_in is null',
-  set: copied(DIED),
-  notifies: false,
 };

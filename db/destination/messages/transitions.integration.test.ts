@@ -217,14 +217,6 @@ const CASES: Record<string, Case> = {
       },
     },
   },
-  restoreError: {
-    run: ({ messageId }) =>
-      change(pool, transitions.restoreError, [
-        { messageId, revision: 7, message: 'new', stack: undefined, notRetried: 'old', diedAt: undefined },
-      ]),
-    changes: from(['dead', 'discarded'], { error_message: 'new', cause_key: causeOf('new'), not_retried: 'old' }),
-    unless: ['revision = 8', `reason = 'canceled'`],
-  },
   maskTexts: {
     async run({ messageId }) {
       const [{ digest } = expect.unreachable()] = await rowsOf<{ digest: string }>(pool, DIGEST_AS_INSERTED);
@@ -245,12 +237,6 @@ const CASES: Record<string, Case> = {
     given: { lane: null, group_key: null },
     changes: { waiting: { ...PLACED, notified: ['new'] } },
     unless: [...MOVED, `lane = 'other'`],
-  },
-  noteDeath: {
-    run: ({ messageId }) =>
-      change(pool, transitions.noteDeath, [{ messageId, foreign: { queue: 'q', death: 'expired' } }]),
-    changes: from(['dead', 'discarded'], { died_in: 'q', died_of: 'expired' }),
-    unless: [`died_in = 'other'`],
   },
   assignGroup: { run: apply(transitions.assignGroup), changes: { waiting: PLACED } },
   changeGroup: {

@@ -1,18 +1,23 @@
 // The migrations that need our TypeScript code. They run after all SQL files, so they always see the current tables and functions. Each has
-// its own transaction, which holds no lock on a table that senders need.
+// its own transactions, which hold no lock on a table that senders need.
 import type pg from 'pg';
-import { noteRun, type Step } from '../../migrate.ts';
+import { noteRun, type Step, Unfinished } from '../../migrate.ts';
 import { regroupCauses } from './0110_causes.ts';
 import { listSavedSteps } from './0111_saved_steps.ts';
 import { referToAwaited } from './0112_awaited_results.ts';
 import { moveLetters } from './0116_letters.ts';
 
 const SCHEMA = 'ingestion';
-const REWRITES = {
+
+/** The upgrade to the current format ends with this migration. */
+export const LAST_REWRITE = '0116_letters';
+
+/** A rewrite that works in batches resolves with its progress until it is complete. */
+const REWRITES: Record<string, (client: pg.ClientBase) => Promise<unknown>> = {
   '0110_causes': regroupCauses,
   '0111_saved_steps': listSavedSteps,
   '0112_awaited_results': referToAwaited,
-  '0116_letters': moveLetters,
+  [LAST_REWRITE]: moveLetters,
 };
 
 /** Returns a step for each of them that is not in `run`. */
@@ -21,6 +26,9 @@ export const findRewrites = (client: pg.Client, run: ReadonlySet<string>): Step[
     .filter(([name]) => !run.has(name))
     .map(([name, rewrite]) => ({
       name: `migration ${name}`,
-      run: () => rewrite(client).then(() => noteRun(client, SCHEMA, [name])),
+      run: async () => {
+        const progress = await rewrite(client);
+        return typeof progress === 'string' ? new Unfinished(progress) : noteRun(client, SCHEMA, [name]);
+      },
       ...(run.size === 0 && { newSchema: SCHEMA }),
     }));

@@ -1,6 +1,7 @@
-// Tells operators about the rejections that release 1.8.0 has discarded. Without a failure transport, some of them are the only trace of a final failure.
+// Tells operators about the rejections that we have discarded without having seen a later attempt.
+// Without a failure transport, some of them are the only trace of a final failure.
 import type { QueueNotice } from '../../../rabbitmq/foreign/report.ts';
-import type { WebPart } from '../../../apis/web/plugin.ts';
+import type { WebPart } from '../plugin.ts';
 import { countDiscardedCopies } from '../../../desk/store/counts-by-queue.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { namesOfForeign } from '../../../messages/message-kind.ts';
@@ -20,7 +21,7 @@ export const noticesOfCopies: NonNullable<WebPart['noticesOfQueues']> = async (k
   counters.set(pool, count);
   return (await count()).map(({ queue, letters }): QueueNotice => {
     const text =
-      `An earlier release has discarded ${counted(letters, 'rejection')} of queue ${queue}, because Symfony Messenger also rejects what ` +
+      `We have discarded ${counted(letters, 'rejection')} of queue ${queue}, because Symfony Messenger also rejects what ` +
       'it retries. Some may be final failures, so we keep them until you restore them, and then redrive or discard them. To see them, run: ' +
       `order-ingestion dead-letters list --discarded --queue ${shellWord(queue)}`;
     return { is: 'note', text };
