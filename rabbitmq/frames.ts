@@ -1,4 +1,4 @@
-// Closes two gaps in how amqplib receives messages. This file uses its internals.
+// Closes gaps in how amqplib receives messages. This file uses its internals.
 import type { Channel, ChannelModel, GetMessage } from 'amqplib';
 import { reasonOf } from '../runtime/errors.ts';
 import { decodeTable, isOrdinary } from './field-tables.ts';
@@ -69,18 +69,45 @@ export function acceptAllHeaders(model: Pick<ChannelModel, 'connection'>): void 
 
 class FrameError extends Error {}
 
+interface Requests {
+  /** The requests that amqplib sends one by one, each once the previous one has its answer. */
+  pending: { method: number | undefined; fields: object }[];
+  sendImmediately: (method: number | undefined, fields: object) => boolean;
+}
+
+const pipelining = new WeakSet<Channel>();
+
+/** Sends the waiting requests now. RabbitMQ answers the requests of a channel in their order, so amqplib still finds the callback of each. */
+function sendPending(channel: Channel): void {
+  const requests = channel as unknown as Requests;
+  if (!pipelining.has(channel)) {
+    const send = requests.sendImmediately.bind(requests);
+    requests.sendImmediately = (method, fields) => method === undefined || send(method, fields);
+    pipelining.add(channel);
+  }
+  for (const request of requests.pending) {
+    requests.sendImmediately(request.method, request.fields);
+    request.method = undefined;
+  }
+}
+
 /**
- * Use this instead of `channel.get`, which never settles if the channel or its connection closes between the broker's answer and the end of
- * the message. Rejects in that case.
+ * Polls a queue `count` times in one round trip, and passes on each answer as it arrives. Use this instead of `channel.get`, which never
+ * settles if the channel or its connection closes between the broker's answer and the end of the message. Rejects in that case.
  */
-export function getMessage(channel: Channel, queue: string): Promise<GetMessage | false> {
+export function getMessages(
+  channel: Channel,
+  queue: string,
+  count: number,
+  onAnswer: (answer: GetMessage | false) => void,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     // If the broker has refused the request, its error rejects first.
     const onClose = () => setImmediate(() => reject(new Error('the channel closed during a delivery')));
     channel.once('close', onClose);
-    void channel
-      .get(queue)
-      .then(resolve, reject)
+    void Promise.all(Array.from({ length: count }, () => channel.get(queue).then(onAnswer)))
+      .then(() => resolve(), reject)
       .finally(() => channel.off('close', onClose));
+    if (count > 1) sendPending(channel);
   });
 }

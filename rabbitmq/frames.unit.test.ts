@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { plainHeaders } from './foreign/headers.ts';
 import { type Entry, long, nested, scalar, sized, table, text } from './field-tables.fixture.ts';
 import { MAX_DEPTH } from './field-tables.ts';
-import { acceptAllHeaders, type FrameReader, getMessage } from './frames.ts';
+import { acceptAllHeaders, type FrameReader, getMessages } from './frames.ts';
 import { joinProperties, keepRawProperties, rawPropertiesOf } from './raw-properties.ts';
 
 const { Connection } = createRequire(import.meta.url)('../node_modules/amqplib/lib/connection.js') as {
@@ -83,9 +83,9 @@ test.each([
   expect(() => receive(frameOf(headers), 10)).toThrow(/^a frame could not be parsed: (?!a frame)/);
 });
 
-test('getMessage rejects if the channel closes in the middle of a message', async () => {
+test('getMessages rejects if the channel closes in the middle of a message', async () => {
   const channel = Object.assign(new EventEmitter(), { get: () => new Promise(() => undefined) });
-  const getting = getMessage(channel as unknown as Channel, 'q');
+  const getting = getMessages(channel as unknown as Channel, 'q', 1, () => undefined);
   channel.emit('close');
   await expect(getting).rejects.toThrow('the channel closed during a delivery');
 });

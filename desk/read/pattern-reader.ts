@@ -150,7 +150,7 @@ export async function consumeMatches(
       enough.abort();
     };
     try {
-      const way = { ...outlook, polls, batchSize, batchWait, onEmpty, tally: read.tallies.of(name) };
+      const way = { ...outlook, polls, batchSize, batchWait, readsAhead: true, onEmpty, tally: read.tallies.of(name) };
       await hazardMonitor.read(connection, way, queueInlet(connection, name, way).read({ signal }), async (batch) => {
         const origin = { source: sourceOf(name), queueName: name, virtualHost: ownership.virtualHost(), books };
         await stalls.watchStoring(name, storeBatch(batch, origin));

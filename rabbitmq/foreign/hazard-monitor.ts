@@ -11,7 +11,7 @@ import { reasonOf } from '../../runtime/errors.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { type Inspection, inspectQueue, type Probe, probeQueue, unlessRefused, useBy } from './inspect.ts';
 import type { ReadQueue } from './queue.ts';
-import { isLastDelivery } from './reader.ts';
+import { isLastDelivery } from './poller.ts';
 
 /** We cannot read a stream, so this error keeps a consumer from starting. */
 export class StreamError extends ConfigurationError {}

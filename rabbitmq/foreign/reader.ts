@@ -1,18 +1,10 @@
-import type { Channel, Message } from 'amqplib';
+import type { Message } from 'amqplib';
 import type { Inlet } from '../../messages/inlet.ts';
-import {
-  asUnavailable,
-  type BrokerAccess,
-  type BrokerConnection,
-  closeQuietly,
-  openConnection,
-} from '../connection.ts';
-import { getMessage } from '../frames.ts';
-import { HEADERS, readCount } from '../headers.ts';
+import { type BrokerAccess, type BrokerConnection, openConnection } from '../connection.ts';
 import { keepRawProperties } from '../raw-properties.ts';
-import { BATCH_BYTES, createSubscription, subscribeInOrder } from '../subscription.ts';
-import { type Name, realName } from '../topology.ts';
-import { inTime, pause } from '../../runtime/abort.ts';
+import { createSubscription, subscribeInOrder } from '../subscription.ts';
+import type { Name } from '../topology.ts';
+import { poll, type PollOptions } from './poller.ts';
 import { brokerUrlOf, type ForeignQueue } from './queue.ts';
 import { HOLDS_NOTHING, type Tally } from './tally.ts';
 
@@ -24,33 +16,23 @@ export async function connectTo(queue: ForeignQueue, rabbitmq: BrokerAccess, nam
   return connection;
 }
 
-export interface InletOptions {
-  batchSize: number;
+export interface InletOptions extends PollOptions {
   batchWait: number;
   /** Whether to read with `basic.get` instead of subscribing. See `Way`. */
   polls?: boolean;
-  deliveryLimit?: number | undefined;
-  /** The queue's last counts. Undefined if the broker refuses to count it for us. */
-  counts?: object | undefined;
-  /** If set, we take one message at a time, until one arrives that is not a redelivery. */
-  startsNarrow?: boolean;
   /** Set for a queue's sole reader. On abort, it requeues the deliveries that it has not yielded, which preserves their order. */
   keepsOrder?: boolean;
   tally?: Tally;
   onOpen?: () => void;
-  /** Called when a poll takes the queue's last message, or finds none. `wasInVain` is true in the second case. */
-  onEmpty?: (wasInVain: boolean) => void;
 }
-
-/** Whether the broker would drop the message if it returned to its queue. */
-export const isLastDelivery = ({ properties }: Message, deliveryLimit = Infinity): boolean =>
-  readCount(properties.headers, HEADERS.deliveries) >= deliveryLimit;
 
 interface Source {
   /** Resolves with an empty list once the signal is aborted, and nothing is left to yield. */
   next(): Promise<Message[]>;
   acknowledge(deliveries: readonly Message[]): void;
   held(): readonly Message[];
+  /** Counts the messages that may have left the queue, and have not arrived yet. */
+  inTransit?: () => number;
   failure: () => Error | undefined;
   close(): Promise<void>;
 }
@@ -66,7 +48,7 @@ export const queueInlet = (connection: BrokerConnection, queue: Name, options: I
     const open = options.polls ? poll : options.keepsOrder ? subscribeInOrder : subscribe;
     const source: Source = await open(connection, queue, signal, options);
     const { tally = { stored: 0, held: HOLDS_NOTHING } } = options;
-    tally.held = () => source.held().length;
+    tally.held = () => source.held().length + (source.inTransit?.() ?? 0);
     const acknowledge = (deliveries: readonly Message[]) => {
       source.acknowledge(deliveries);
       tally.stored += deliveries.length;
@@ -103,58 +85,6 @@ async function subscribe(connection: BrokerConnection, queue: Name, signal: Abor
     close() {
       signal.removeEventListener('abort', drain);
       return subscription.close();
-    },
-  };
-}
-
-/** How often to ask an empty queue for messages, in milliseconds. */
-const POLL_INTERVAL = 200;
-
-/** How long closing waits until the queue has our acknowledgments, in milliseconds. */
-const FLUSH_TIMEOUT = 2_000;
-
-/** Reads with `basic.get`. That is not a subscription, so its end does not delete an auto-delete queue. */
-async function poll(connection: BrokerConnection, name: Name, signal: AbortSignal, options: InletOptions) {
-  const channel: Channel = await connection.model.createChannel();
-  let isNarrow = options.startsNarrow === true;
-  let ended: Error | undefined;
-  channel.on('error', (error: Error) => (ended ??= error));
-  channel.on('close', () => (ended ??= asUnavailable(connection.lastError() ?? new Error('the channel closed'))));
-  let held: Message[] = [];
-  let hasAcknowledged = false;
-  async function next(): Promise<Message[]> {
-    const batch: Message[] = [];
-    held = batch;
-    let bytes = 0;
-    while (!signal.aborted && batch.length < options.batchSize && bytes < BATCH_BYTES) {
-      const message = await getMessage(channel, realName(connection, name));
-      if (!message || message.fields.messageCount === 0) options.onEmpty?.(!message);
-      if (message) {
-        batch.push(message);
-        bytes += message.content.length;
-        isNarrow &&= message.fields.redelivered;
-        if (isNarrow || message.fields.messageCount === 0 || isLastDelivery(message, options.deliveryLimit)) break;
-      } else if (batch.length > 0) break;
-      else await pause(POLL_INTERVAL, signal);
-    }
-    return batch;
-  }
-  return {
-    next: () => next().catch((error: unknown) => Promise.reject(ended ?? asUnavailable(error))),
-    acknowledge(deliveries: readonly Message[]): void {
-      const last = deliveries.at(-1);
-      if (last) channel.ack(last, true);
-      hasAcknowledged = true;
-      held = [];
-    },
-    held: () => held,
-    failure: () => ended,
-    async close(): Promise<void> {
-      // A classic queue on another node can notice the closed channel before its last acknowledgment, and delivers those messages again.
-      // RabbitMQ passes a passive declare to the queue after that acknowledgment, so its answer shows that both have arrived.
-      if (hasAcknowledged && options.counts && !ended)
-        await inTime(channel.checkQueue(realName(connection, name)), FLUSH_TIMEOUT).catch(() => undefined);
-      await closeQuietly(channel);
     },
   };
 }

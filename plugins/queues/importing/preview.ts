@@ -5,7 +5,7 @@ import { causeOf } from '../../../messages/cause.ts';
 import { storableError } from '../../../messages/failure.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
-import { getMessage } from '../../../rabbitmq/frames.ts';
+import { getMessages } from '../../../rabbitmq/frames.ts';
 import { describeHazard, obstacleIn } from '../../../rabbitmq/hazards/hazard.ts';
 import { incomingOf } from '../store.ts';
 import { maskOfAll, maskOfFound } from '../../../desk/fields/hide.ts';
@@ -48,9 +48,11 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
   // Closing the channel requeues the messages in their original positions. A subscription would also delete an auto-delete queue.
   await onChannel(connection, async (channel) => {
     while (preview.read < Math.min(found, MAX_READ) && !signal.aborted) {
-      const delivery = await getMessage(channel, queue);
-      if (!delivery) break;
-      count(delivery);
+      const before = preview.read;
+      await getMessages(channel, queue, 1, (delivery) => {
+        if (delivery) count(delivery);
+      });
+      if (preview.read === before) break;
     }
   }).catch((error: unknown) => {
     if (replyCodeOf(error) !== 405) throw error;
