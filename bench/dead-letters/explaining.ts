@@ -10,7 +10,9 @@ import { inWords, keepResult } from '../figures.ts';
 import { describeSurroundings, readPeakMegabytes } from '../machine.ts';
 import { medianBy } from '../result.ts';
 import { call, type System, withServices } from '../system.ts';
-import { IN_STATE, PROGRAMS, withQueues } from './moving.ts';
+import { IN_STATE, withQueues } from './stage.ts';
+
+const PROGRAMS = 'bench/dead-letters/programs.ts';
 
 const { values } = parseArgs({ options: { size: { type: 'string' } } });
 const letters = Number(values.size ?? 300_000);

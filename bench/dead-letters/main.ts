@@ -1,4 +1,4 @@
-/** `make bench WHAT=dead-letters`: measures how fast we move another program's dead letters, and how much space and memory they take. */
+/** `make bench WHAT=dead-letters`: measures how fast the command `desk` moves another program's dead letters, and how much space and memory they take. */
 import { parseArgs } from 'node:util';
 import { inWords, keepResult } from '../figures.ts';
 import { describeSurroundings } from '../machine.ts';
@@ -9,7 +9,7 @@ import { measureSizes } from './sizes.ts';
 
 const text = { type: 'string' } as const;
 const { values } = parseArgs({ options: { size: text, rounds: text, only: text } });
-const [letters, rounds] = [Number(values.size ?? 50_000), Number(values.rounds ?? 3)];
+const [letters, rounds] = [Number(values.size ?? 100_000), Number(values.rounds ?? 3)];
 if (![letters, rounds].every((value) => Number.isInteger(value) && value > 0))
   throw new RangeError('--size and --rounds must be positive integers');
 if (![undefined, 'moving', 'sizes'].includes(values.only)) throw new RangeError('--only must be moving or sizes');
@@ -21,7 +21,7 @@ await withServices(
     const failure = outcomes.find(({ error }) => error !== undefined);
     if (failure) throw new Error(`${failure.contender} has failed: ${failure.error ?? ''}`);
     const [ours = { contender: 'ours' as const, figures: {} }, ...others] = outcomes;
-    if (values.only !== 'moving') Object.assign(ours.figures, await measureSizes(services));
+    if (values.only !== 'moving') Object.assign(ours.figures, await measureSizes(services, letters));
     await keepResult(
       {
         name: 'dead-letters',

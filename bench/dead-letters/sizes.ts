@@ -2,14 +2,12 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { queryOnce } from '../../test/harness/query-once.ts';
-import { numberOf } from '../groups/stage.ts';
-import { readPeakMegabytes, sum } from '../machine.ts';
+import { readPeakMegabytes } from '../machine.ts';
 import type { Services } from '../system.ts';
 import { LABELS } from './labels.ts';
-import { IN_STATE, PROGRAMS, withQueues } from './moving.ts';
+import { IN_STATE, startDesk, withQueues } from './stage.ts';
 
 const TIMEOUT = 300_000;
-const SIZE = `select sum(pg_total_relation_size(oid)) from pg_class where relkind = 'r' and relnamespace::regnamespace::text like 'ingestion%'`;
 
 /** The text is random, so that PostgreSQL cannot compress it. */
 const jsonOf = (bytes: number) =>
@@ -21,21 +19,11 @@ const jsonOf = (bytes: number) =>
     }),
   );
 
-/** Resolves with the bytes per letter in the destination and the attempt log, after compacting their tables. */
+/** Resolves with the bytes per letter after compacting our tables, and with the desk's peak memory. */
 const measure = (services: Services, count: number, bytes: number) =>
   withQueues(services, async (system, channel) => {
-    const consumer = await system.start({
-      name: 'consumer',
-      main: PROGRAMS,
-      args: ['consumer', 'retrying'],
-      portName: 'CONSUMER_HTTP_PORT',
-    });
-    const { endput, attemptLog } = system.urls;
-    async function readSize(): Promise<number> {
-      for (const url of [endput, attemptLog]) await queryOnce(url, 'vacuum full');
-      return sum(await Promise.all([endput, attemptLog].map((url) => numberOf(url, SIZE))));
-    }
-    const before = await readSize();
+    const desk = await startDesk(system, '--retry', '10ms', '--watch', '1s');
+    const before = await desk.sizeAfter('vacuum full');
     await channel.prefetch(bytes > 1_000_000 ? 1 : 1_000);
     await channel.consume('billing', (one) => {
       if (one?.properties.headers?.['x-ingestion-letter']) channel.ack(one);
@@ -46,20 +34,20 @@ const measure = (services: Services, count: number, bytes: number) =>
         await channel.waitForConfirms();
 
     const deadline = performance.now() + TIMEOUT;
-    while ((await queryOnce<{ n: number }>(endput, IN_STATE, ['stored']))[0]?.n !== count) {
+    while ((await queryOnce<{ n: number }>(system.urls.endput, IN_STATE, ['stored']))[0]?.n !== count) {
       await system.checkAlive();
       if (performance.now() > deadline) throw new Error('timed out while waiting for the retries');
       await sleep(500);
     }
-    const peaks = await readPeakMegabytes([{ name: 'consumer', pid: consumer.pid }]);
-    await consumer.stop();
-    return { perLetter: ((await readSize()) - before) / count, megabytes: peaks.consumer ?? NaN };
+    const peaks = await readPeakMegabytes([{ name: 'desk', pid: desk.pid }]);
+    await desk.stop();
+    return { perLetter: ((await desk.sizeAfter('vacuum full')) - before) / count, megabytes: peaks.desk ?? NaN };
   });
 
-export async function measureSizes(services: Services): Promise<Record<string, number>> {
+export async function measureSizes(services: Services, letters: number): Promise<Record<string, number>> {
   const largeBytes = 15 * 1024 * 1024;
   const large = await measure(services, 40, largeBytes);
-  const small = await measure(services, 10_000, 250);
+  const small = await measure(services, Math.min(letters, 10_000), 250);
   return {
     [LABELS.small]: small.perLetter,
     [LABELS.large]: large.perLetter / largeBytes,

@@ -9,7 +9,7 @@ import { OPEN_DESK } from '../../test/harness/secret.ts';
 import { keepResult } from '../figures.ts';
 import { describeSurroundings, readCpu, readPeakMegabytes } from '../machine.ts';
 import { openSystem, type Services, withServices } from '../system.ts';
-import { IN_STATE } from './moving.ts';
+import { IN_STATE } from './stage.ts';
 
 const SIZES = [1, 20, 200];
 /** How long we measure, in milliseconds. */
