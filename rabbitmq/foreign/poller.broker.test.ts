@@ -112,10 +112,10 @@ for (const { title, broker } of eachBroker())
     });
 
     test('bounds a batch by bytes if large messages follow small ones', async () => {
-      const large = [1, 2, 3, 4, 5].map((byte) => Buffer.alloc(BATCH_BYTES / 2, byte));
-      const bodies = [...numbered(2), ...large, ...numbered(200)];
+      const large = Array.from({ length: 20 }, (_, byte) => Buffer.alloc(BATCH_BYTES / 8, byte));
+      const bodies = [...numbered(1), ...large, ...numbered(200)];
       const batches = await (await open(bodies)).rest();
-      expect(batches.map((batch) => batch.filter(({ length }) => length > 10).length).slice(0, 3)).toEqual([2, 2, 1]);
+      expect(batches.map((batch) => batch.filter(({ length }) => length > 10).length).slice(0, 3)).toEqual([8, 8, 4]);
       expect(batches.flat().map((body, n) => bodies[n]?.equals(body))).toEqual(bodies.map(() => true));
     });
 
