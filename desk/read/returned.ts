@@ -3,13 +3,15 @@ import { hasReturned, readReturned, takeLettersBack } from '../store/returns.ts'
 import type { Retaken } from '../../db/destination/messages/letter-transitions.ts';
 import { namesOf } from '../../messages/message-kind.ts';
 import { rawPropertiesOf, splitProperties } from '../../rabbitmq/raw-properties.ts';
-import type { StoreOptions } from '../../plugins/queues/store.ts';
 import { returnHashOf } from './identity.ts';
-import { deathToStore, policyFor, type ReadLetter } from './delivery.ts';
+import { deathToStore, type LetterStoreOptions, policyFor, type ReadLetter } from './delivery.ts';
 import { whyNoRetry } from './retry.ts';
 
 /** Restores the letters that we had given back, and resolves with the others. */
-export async function takeBackReturned(letters: readonly ReadLetter[], options: StoreOptions): Promise<ReadLetter[]> {
+export async function takeBackReturned(
+  letters: readonly ReadLetter[],
+  options: LetterStoreOptions,
+): Promise<ReadLetter[]> {
   const { kind, pool, queueName } = options;
   // We give letters back through the default exchange.
   const candidates = letters.filter(
