@@ -102,6 +102,7 @@ test('a received letter shows what its sender has sent, however large it is, but
   const exact = await deliver(Buffer.from('{"id": 12345678901234567890}'), { metadata, dead });
   const undecoded = await deliver(binary, { metadata, dead });
   const huge = await deliver(large, { metadata, dead });
+  const longJson = await deliver(Buffer.from(JSON.stringify({ text: large.toString() })), { metadata, dead });
   const details = (id: string) => ask(LetterDetails, 200, 'GET', `/v0/dead-letters/${id}`);
 
   expect(await details(exact)).toMatchObject({
@@ -114,7 +115,7 @@ test('a received letter shows what its sender has sent, however large it is, but
     bytes: 3,
     cut: false,
   });
-  const { body, received } = await details(huge);
+  const [{ body }, { received }] = [await details(longJson), await details(huge)];
   expect([body?.cut, body?.text.length, received?.original?.text.length]).toEqual([true, 1_048_576, 65_536]);
   expect(received).toMatchObject({ ...shown, original: { bytes: large.length, cut: true } });
   for (const [id, bytes] of [

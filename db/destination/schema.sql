@@ -238,7 +238,7 @@ CREATE TABLE ingestion.letter_edits (
 
 CREATE TABLE ingestion.letter_fields (
   message_id uuid NOT NULL, configured_at timestamp with time zone NOT NULL, version integer NOT NULL,
-  has_paths boolean NOT NULL, is_complete boolean NOT NULL, lines text COLLATE pg_catalog."C",
+  has_paths boolean NOT NULL, is_complete boolean NOT NULL, lines text COLLATE "C",
   CONSTRAINT letter_fields_pkey PRIMARY KEY (message_id)
 );
 

@@ -164,7 +164,13 @@ const CASES: Record<string, Case> = {
   retryLetter: {
     run: (message) => change(pool, transitions.retryLetter, [nextDeathOf(message, { cycle: 3, delay: 86_400_000 })]),
     given: { operation: null },
-    changes: from(['waiting', 'stored', 'dead'], { ...NEW_CYCLE, ...NEW_DEATH, attempt: 1, due_at: 'future' }),
+    changes: from(['waiting', 'stored', 'dead'], {
+      ...NEW_CYCLE,
+      ...NEW_DEATH,
+      attempt: 1,
+      due_at: 'future',
+      notified: [],
+    }),
     unless: [...MOVED, 'erased_cycle = cycle', 'operation = message_id'],
   },
   endWatch: {
