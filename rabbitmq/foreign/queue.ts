@@ -103,10 +103,11 @@ export function readQueueOf(kinds: Kinds, kind: AnyKind, rabbitmq: Pick<OwnBroke
   if (!own) throw new TypeError(`kind "${kind.name}" reads no queue`);
   const all = queuesOf(kinds);
   const here = () => virtualHostNameOf(own.queue, rabbitmq);
+  const configuredName = kind.virtualHost === undefined ? kind.name : baseKindName(kind.name);
   const beside = all.flatMap((other) => {
     const { url, virtualHosts } = other.queue;
     if (url !== own.queue.url) return [];
-    if (baseKindName(kind.name) === other.kind.name) return own;
+    if (other.kind.name === configuredName) return own;
     if (!virtualHosts) return kind.virtualHost === undefined ? other : [];
     const isHere = virtualHosts.some((pattern) => matchesPattern(pattern, here()));
     return isHere ? readingOf(kindIn(kinds, other.kind, here(), rabbitmq)) : [];
