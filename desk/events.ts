@@ -1,11 +1,11 @@
 // Reports what has happened to letters to the consumer's listeners, which include its metrics, its log and the charts of each kind.
 // Call these functions after the commit. They write nothing, and never throw.
-import type { PartContext } from '../consumer/plugin.ts';
+import type { DeskContext } from './context.ts';
 import type { AnyKind } from '../messages/message-kind.ts';
 import { type Attempt, newMessage, type Outcome } from '../messages/message.ts';
 import type { Position } from '../messages/steps.ts';
 
-export type EventContext = Pick<PartContext, 'onSettled' | 'logger'>;
+export type EventContext = Pick<DeskContext, 'onSettled' | 'logger'>;
 
 /** A letter's row in `messages` after the event. */
 export interface ReportedLetter extends Position {

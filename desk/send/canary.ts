@@ -1,4 +1,5 @@
-// A canary is only worth something if we would recognize the letter when it fails again. The hazards cover where the broker would send it.
+// Refuses a canary if we would not recognize the letter when it fails again, because it would then always pass. The sending hazards check
+// separately that its next death would reach us.
 import { type Hazard, hazard } from '../../rabbitmq/hazards/hazard.ts';
 import type { FailedMessage } from '../frameworks/framework.ts';
 import { hasFailureInBody } from '../frameworks/handmade.ts';
@@ -8,7 +9,7 @@ import { type DeathOptions, deathOf, frameworkReportOf } from '../read/death.ts'
 const refuse = (why: string, remedy: string): Hazard =>
   hazard('refuse', `${why}, so a canary could not fail`, `${remedy}, or redrive without a canary`);
 
-/** `queue` is where the message would go. */
+/** Returns why the message cannot be a canary in `queue`, or undefined if it can. */
 export function whyNoCanary(message: FailedMessage, queue: string, options: DeathOptions): Hazard | undefined {
   const death = deathOf(message, options);
   if (death.last === 'copied')

@@ -24,7 +24,7 @@ test.each<[string, Metadata, object, boolean]>([
     false,
   ],
   ['is a rejection of Symfony', { headers: { ...REJECTED, 'X-Message-Stamp-Bus': '[]' } }, {}, true],
-])('whether a canary is refused for a letter that %s', (_, metadata, data, expected) => {
+])('decides whether to refuse a canary for a letter that %s', (_, metadata, data, expected) => {
   expect(isRefused(metadata, data)).toBe(expected);
 });
 

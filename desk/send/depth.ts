@@ -5,10 +5,13 @@ import type { Depth } from '../../rabbitmq/hazards/sending.ts';
 import { STATISTICS_LAG, type Survey } from '../../rabbitmq/survey.ts';
 import { unlessRefused } from '../../rabbitmq/foreign/inspect.ts';
 
-/** `at` is the value of `performance.now()` up to which the depth includes our own letters. `ready` is infinite if the count may not be real. */
+/**
+ * The depth includes the letters that we have sent before `at`, which is a value of `performance.now()`. `ready` is infinite if the count
+ * may not be real.
+ */
 export type TimedDepth = Depth & { at: number };
 
-/** Undefined if the broker refuses to count, and has no statistics. */
+/** A count is undefined if the broker refuses to count the queue, and has no statistics about it. */
 export type Counted = TimedDepth | 'missing' | 'down' | undefined;
 
 /** Each refusal leaves an error in the broker's log, so a counter stops asking after the first. */
@@ -39,7 +42,7 @@ async function count(connection: BrokerConnection, queue: string): Promise<Answe
   }
 }
 
-/** Adds the programs that poll the queue. If the broker refuses to count, falls back on the survey, which lags. */
+/** Counts a program that polls the queue as a consumer. If the broker refuses to count, this falls back on the survey, which lags. */
 export function withStatistics(counts: Answer, name: string, survey: Survey | undefined, wasPolled = false): Counted {
   const { statistics, consumers = [] } = survey?.queues.get(name) ?? {};
   const pollers = Number(wasPolled || statistics?.isPolled === true);

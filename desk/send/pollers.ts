@@ -1,8 +1,8 @@
-// Recognizes a service that polls its queue only now and then. The rates of the statistics forget a poll within seconds, and a waiting letter
-// would rarely be tried at that moment. The totals do not forget it.
+// Recognizes a service that polls its queue only now and then. RabbitMQ's rates show a poll for only a few seconds, which we would usually
+// miss, so we compare its running totals instead.
 import type { Survey } from '../../rabbitmq/survey.ts';
 
-/** How long a poll counts, in milliseconds. This covers several tries of a waiting letter, also if surveys are slow. */
+/** How long after a poll we assume that the service is running, in milliseconds. This covers several checks, even if surveys are slow. */
 const MEMORY = 60_000;
 
 /** Returns a function that says whether the queue's total of polls has recently risen between two of its calls. */

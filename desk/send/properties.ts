@@ -25,8 +25,8 @@ export interface Changes {
 const OF_BROKER = /^(x-(death$|first-death-|last-death-)|B?CC$)/;
 
 /**
- * Returns the broker's reason if it has dead-lettered the message from the queue in which it died. All headers were then a part of the
- * message in that queue. Returns undefined if a service has parked it, which may have copied an older `x-death`.
+ * Returns the broker's reason if it has dead-lettered the message from the queue in which it died. The service has then added no headers.
+ * Returns undefined if the service has parked the message, even if it has copied an older `x-death`.
  */
 function deadLetteringReasonOf({ headers, diedIn }: FailedMessage): unknown {
   const last = lastDeathOf(headers);
@@ -38,7 +38,10 @@ const reporterOf = (message: FailedMessage, frameworks: readonly Framework[]): F
   message.wrapper?.framework ??
   firstAnswer(frameworks, (one) => (one.reportOf?.(message)?.error === undefined ? undefined : one));
 
-/** Says which headers go back with a message, and which of them start again. A name alone never shows that the service has added one. */
+/**
+ * Decides which headers a redrive keeps, and which counters it resets. Names alone are not enough, because a publisher can use the same
+ * ones as the service.
+ */
 function rulesFor(message: FailedMessage, errorHeader = '') {
   const { headers } = message;
   const frameworks = frameworksOf(message);
@@ -68,11 +71,14 @@ function rulesFor(message: FailedMessage, errorHeader = '') {
 /** A redrive adds about this many bytes to the properties. */
 export const ADDED_BYTES = 100;
 
-/** The headers by which an exchange would route the letter. A value that we change becomes an object, which no binding can be compared with. */
+/**
+ * Returns the headers by which an exchange would route the letter after a redrive. A counter that we reset becomes an object, so that its
+ * match with a binding counts as unknown.
+ */
 export function headersAfterRedrive(message: FailedMessage, errorHeader: string | undefined): Record<string, unknown> {
   const { isKept, reset } = rulesFor(message, errorHeader);
-  const kept = Object.entries(message.headers).filter(([name]) => isKept(name));
-  return Object.fromEntries(kept.map(([name, value]) => [name, reset(name, wireValueOf(null)) ? {} : value]));
+  const remaining = Object.entries(message.headers).filter(([name]) => isKept(name));
+  return Object.fromEntries(remaining.map(([name, value]) => [name, reset(name, wireValueOf(null)) ? {} : value]));
 }
 
 export function propertiesFor(given: SplitProperties, changes: Changes): SplitProperties {
@@ -85,7 +91,7 @@ export function propertiesFor(given: SplitProperties, changes: Changes): SplitPr
   if (needsNewId && given.messageId && !(ORIGINAL_ID in message.headers))
     added.push([ORIGINAL_ID, headerValueOf(given.messageId)]);
   const replaced = added.map(([name]) => name);
-  const kept = headers
+  const remaining = headers
     .filter(([name]) => !replaced.includes(name) && isKept(name))
     .map(([name, value]): [string, Buffer] => [name, changes.keepsCounters ? value : (reset(name, value) ?? value)]);
   return {
@@ -94,7 +100,7 @@ export function propertiesFor(given: SplitProperties, changes: Changes): SplitPr
     // A send that is repeated after a crash has the same mark, so the service can still recognize that duplicate.
     ...(needsNewId && { messageId: Buffer.from(idOfName(mark)) }),
     ...(userId && keepsUser && { userId }),
-    headers: [...kept, ...added],
+    headers: [...remaining, ...added],
   };
 }
 

@@ -6,7 +6,10 @@ import { publishRaw } from '../../rabbitmq/raw-properties.ts';
 import { isError } from '../../runtime/errors.ts';
 import { LETTER_HEADER } from '../read/identity.ts';
 
-/** `mark` is the value of `LETTER_HEADER`. Messages with the same `sort` need the same permissions. */
+/**
+ * `mark` is the value of `LETTER_HEADER`. Messages with the same `sort` need the same permissions, so the broker refuses all of them or
+ * none.
+ */
 export type Publication = Parameters<typeof publishRaw>[1] & { mark?: string; sort?: string };
 
 /** `rejected` is a negative confirmation, as from a full queue. `returned` means that the message reached no queue. */
@@ -22,8 +25,9 @@ export const refusalOf = ({ message }: Error): { refusal: string } => {
 const MAX_ALONE = 50;
 
 /**
- * Some refusals close the channel without identifying the message. So a message gets a separate channel, unless the broker has already
- * taken one of its sort that was as large. `publish` rejects if the outcome is unknown. A message that `isAlone` can overtake others.
+ * The broker refuses a forbidden or oversized message by closing the channel, without saying which message it means. So each message gets a
+ * separate channel, until the broker has confirmed one of the same sort that was at least as large. A message on a separate channel
+ * (`isAlone`) can overtake others. `publish` rejects if the outcome is unknown.
  */
 export function createPublisher(connection: BrokerConnection) {
   const idle = new Set<Line>();

@@ -1,4 +1,5 @@
-// Plans a dead letter's way back to its queue, or explains why there is none. Redrives, dry runs and the desk all use it.
+// Plans the route by which a dead letter returns to its queue, or explains why there is none. The sender, dry runs and the page of a letter
+// all use it.
 import type { Route } from '../letter.ts';
 import type { SendingBack } from '../../messages/from.ts';
 import { type Outage, outageOf, waitForDeadLetterQueue } from '../../rabbitmq/hazards/failures.ts';
@@ -33,9 +34,9 @@ export const nameOf = (through: Through): string => (typeof through === 'string'
 export interface Plan {
   route: Route;
   through: Through;
-  /** None of them refuses the letter. */
+  /** The hazards that delay the letter or only warn. If one refused it, there would be no plan. */
   hazards: SendingHazard[];
-  /** The queue in which we would see the letter die again. Undefined if that does not exist, and need not. */
+  /** The queue in which we would see the letter die again. Undefined if that queue does not exist yet, and the letter need not wait for it. */
   deadLetterQueue: string | undefined;
 }
 
@@ -52,7 +53,7 @@ export interface PlanOptions extends SendingBack {
   retriesOf?: RetriesOf | undefined;
 }
 
-/** Everything about a letter on which the way to its queue depends. */
+/** The properties of a letter that determine its route. Letters that agree in all of them share a plan. */
 interface Needs extends Omit<Sending, 'name' | 'keys' | 'retriesOf'> {
   route: Route;
   isRetry: boolean;
@@ -62,8 +63,8 @@ interface Needs extends Omit<Sending, 'name' | 'keys' | 'retriesOf'> {
 }
 
 /**
- * Returns a function that plans a letter's way. Letters with the same needs get the same plan, so use it for one batch only. It runs at
- * redrive time, so corrected options also apply to dead letters stored earlier. It throws what a function in `returnTo` throws.
+ * Returns a function that plans a letter's route. It caches its plans, so use it for one batch only. We plan when we send, so corrected
+ * options also apply to letters that we stored earlier. The function rejects if `returnTo` throws.
  */
 export function createPlanner(lookups: Lookups) {
   const broker = { ...lookups, depthOf: rememberingAll((queue: string) => lookups.depthOf(queue)) };
@@ -107,7 +108,8 @@ export function createPlanner(lookups: Lookups) {
     // A quorum queue without a leader answers, but its counts are not real.
     const isSilent = typeof depth === 'object' && depth.ready === Infinity;
     const outage = isSilent ? 'silent' : outageOf(survey?.queues.get(deadLetterQueue), depth);
-    // The bindings of a queue can vanish while its node is down, so the survey would refuse the letter for no lasting reason.
+    // We ignore the survey while the dead-letter queue is down, because its bindings can vanish meanwhile, and we would refuse the letter
+    // for no lasting reason.
     const surroundings = { survey: isUnavailable(outage) ? undefined : survey, depthOf: broker.depthOf };
     const target = await targetOf(letter, options, surroundings);
     if ('refusal' in target) return target;
@@ -140,7 +142,8 @@ async function planRoute(
   const depth = await broker.depthOf(queue);
   if (depth === 'missing') return missingQueue(queue);
 
-  // A service that parks its failures declares its error queue when it needs it, and an imported letter never came through ours.
+  // We only wait for a missing dead-letter queue if the broker has dead-lettered the letter to it. A service that parks its failures
+  // declares that queue when it needs it, and an imported letter came from another queue.
   const isWatched = outage !== 'missing' || (death !== undefined && !isImported);
   const hazardsThrough = (exchange: string | undefined) => [
     ...(outage && isWatched ? [waitForDeadLetterQueue(deadLetterQueue, outage)] : []),
@@ -160,7 +163,7 @@ async function planRoute(
     if (missing.length > 0) continue;
     if (outage === 'missing' && isWatched)
       return { route, through, deadLetterQueue, hazards: [waitForDeadLetterQueue(deadLetterQueue, outage)] };
-    // A dead-letter exchange can route by the exchange through which the letter has come.
+    // We check the hazards again, because the route of the next death can depend on the exchange that we use.
     const hazards = [...hazardsThrough(nameOf(through)), ...changesOf(needs, through)];
     return refusalIn(hazards) ?? { route, through, hazards, deadLetterQueue: isWatched ? deadLetterQueue : undefined };
   }
@@ -169,7 +172,10 @@ async function planRoute(
 
 const exchangeOf = ({ exchange }: Route): string => originalExchangeOf(isShortText(exchange) ? exchange : '');
 
-/** The exchange to which the letter's service has published it, unless that was the broker or a framework, which derive no names. */
+/**
+ * Returns the exchange through which the service has parked the letter, because it may derive that name from the exchange of the delivery.
+ * Returns an empty string for the broker and for frameworks, which don't do that.
+ */
 function parkedThrough(letter: StoredLetter, queue: string): string {
   const message = messageOfLetter(letter);
   return deadLetteringOf(message.headers, queue) || frameworkReportOf(message)
@@ -183,8 +189,8 @@ function waysOf({ route, headers = {}, parked }: Needs, survey: Survey | undefin
   const exchange = exchangeOf(route);
   const keys = keysOf(route);
   const isAddressedByName = keys.length === 1 && keys[0] === queue;
-  // A service that has parked the letter in `events.dlx` may build that name from the exchange of the delivery. Without a survey, only that
-  // name hints at an exchange that the letter does not record.
+  // A service that parks letters in `events.dlx` may build that name from the exchange of the delivery, `events`. If the letter records no
+  // exchange and we have no survey, that name is our only hint.
   const stem = survey || route.exchange !== undefined || isAddressedByName ? undefined : stemOf(parked);
   if (stem) return [redriveExchangeOf(queue, stem, [parked]), redriveExchangeOf(queue, '')];
   if (exchange === '') return [isAddressedByName ? '' : redriveExchangeOf(queue, '')];
@@ -233,7 +239,8 @@ function inferKey(
   if (only && ofParking.length > 0) return { exchange: only.source, routingKey: isLiteral ? only.key : name };
   const dropsWith = (key: string) =>
     survey && queue?.deadLettering && deadLetterRouteOf(survey, queue, { keys: [key] }).length === 0;
-  // An exchange that ignores keys cannot confirm the letter's, so any key counts that does not just address the dead-letter queue.
+  // The bindings of a fanout or headers exchange cannot confirm a routing key. So we accept the letter's key, unless it only addresses a
+  // queue.
   const ignoring = bindings.find(({ source }) => IGNORE_KEYS.includes(survey?.exchanges.get(source)?.type ?? ''));
   const addresses = survey?.queues.get(deadLetterQueue ?? '')?.bindings.flatMap(({ key }) => key || []) ?? [];
   const isOwnKey = exchange !== '' && ![name, deadLetterQueue, ...addresses].includes(routingKey);
@@ -243,7 +250,10 @@ function inferKey(
     : { exchange: undefined, routingKey: undefined };
 }
 
-/** Headers that RabbitMQ adds when it converts a message from another protocol. They only decide if we cannot see the service's consumers. */
+/**
+ * RabbitMQ adds these headers when it converts a message from another protocol. We only rely on them if we cannot see the service's
+ * consumers.
+ */
 const OF_OTHER_PROTOCOLS = /^x-(opt-|mqtt-|amqp-1\.0-|reply-to-topic$)/;
 
 /** Says how the message that the service receives differs from the one that it received the first time. */

@@ -22,7 +22,7 @@ export interface Refused {
   candidates?: string[];
 }
 
-/** Only RabbitMQ can create a queue whose name begins with `amq.`, and it never chooses a name twice. */
+/** Refuses a letter whose queue is missing. A queue whose name begins with `amq.` cannot return, because RabbitMQ has generated that name. */
 export const missingQueue = (queue: string): Refused =>
   queue.startsWith('amq.')
     ? { refusal: `queue ${queue} is gone for good, because RabbitMQ had chosen its name. ${CHOOSE_NEW_QUEUE}` }
@@ -68,7 +68,7 @@ export async function targetOf(
   const recorded = originOf(letter, options);
   const answer =
     typeof returnTo === 'function' ? returnTo({ ...metadataOfLetter(letter), diedIn: recorded.queue }) : undefined;
-  // A function that passes on `diedIn` does not know more about that queue than we do.
+  // If the function only returns `diedIn`, we don't treat that as a choice, so that all checks of that queue still apply.
   const chosen = sendTo ?? (answer === recorded.queue ? undefined : answer);
   const later = laterOrigin(recorded, letter, options, broker.survey);
   if (later === 'unknown' && typeof returnTo === 'string' && returnTo !== recorded.queue)
@@ -113,7 +113,10 @@ function neverDied(origin: Origin, letter: StoredLetter, { errorHeader }: Sendin
 
 const isOfDesk = (queue: string, survey: Survey): boolean => claimsIn(survey).has(queue) || ownQueuesIn(survey)(queue);
 
-/** The survey of today decides. A queue that has since been deleted would make another look like the only one, so the earlier answer must agree. */
+/**
+ * Infers the letter's queue from the current survey. The answer must agree with the one from when we read the letter, because the deletion
+ * of a queue can make another look like the only candidate.
+ */
 async function inferFor(origin: Origin, letter: StoredLetter, broker: Surroundings): Promise<Inference> {
   const { inferredQueue: earlier } = letter.death;
   const { queue, candidates } = inferQueue(messageOfLetter(letter), origin, broker.survey);
@@ -123,11 +126,11 @@ async function inferFor(origin: Origin, letter: StoredLetter, broker: Surroundin
   return origin.delayedIn === undefined || (await isServed(queue, broker)) ? { queue, candidates } : { candidates };
 }
 
-/** The stored route may be incomplete, so the rest is read from the message. */
+/** Returns the queue and the route of the letter's death. The stored ones may be incomplete, so we read the rest from the message. */
 function originOf(letter: StoredLetter, { errorHeader }: SendingBack): Origin {
   const { death, headers: all = {} } = letter;
   const message = messageOfLetter(letter);
-  // If a framework has parked the letter, a header such as `source_queue` is the publisher's.
+  // If a framework has parked the letter, a header such as `source_queue` comes from the publisher, so we ignore it.
   const headers = frameworkReportOf(message) ? prefixedIn(all) : all;
   const readAgain = () => deathOf(message, { errorHeader });
   if (death.queue === undefined) {
@@ -144,8 +147,8 @@ function originOf(letter: StoredLetter, { errorHeader }: SendingBack): Origin {
 }
 
 /**
- * Services copy `x-death` to the messages that they pass on, so if a service has parked the letter, that header may be about an earlier one.
- * Returns the route that the service has recorded if it leads elsewhere, or `unknown` if there is none to compare with.
+ * Services copy `x-death` to the messages that they publish, so in a parked letter, that header may describe a death in an earlier service.
+ * Returns the route that the parking service has recorded if it leads to another queue, or `unknown` if it has recorded none.
  */
 function laterOrigin(
   { queue }: Origin,
@@ -195,7 +198,7 @@ async function isCertain({ queue, basis }: Origin, broker: Surroundings): Promis
   return basis === 'routingKey' ? (await broker.depthOf(queue)) !== 'missing' : basis !== 'guess';
 }
 
-/** A message may have reached its queue through a delay queue. */
+/** Whether the queue `name` is the target, or a delay queue that leads to it. */
 function leadsTo(name: string, target: string, survey: Survey | undefined): boolean {
   const queue = survey?.queues.get(name);
   const next = survey && queue && !queue.consumers?.length ? deadLetterRouteOf(survey, queue, {}) : [];

@@ -1,5 +1,5 @@
 // Returns the letters to the desk whose next death we may have missed.
-import type { PartContext } from '../../consumer/plugin.ts';
+import type { DeskContext } from '../context.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import { shownName } from '../../messages/virtual-hosts.ts';
 import { reportFailedSends } from '../events.ts';
@@ -10,7 +10,7 @@ import { abandonSends, type Exposure, readExposed, type Watch } from '../store/w
 const AT_ONCE = 500;
 
 /** The function that this returns only resolves once no exposed send is open. `doubt` says what has happened. */
-export function createGiveUp(kind: AnyKind, context: PartContext) {
+export function createGiveUp(kind: AnyKind, context: DeskContext) {
   const { pool, stop } = context;
   return async (watch: Watch, exposure: Exposure, doubt: string): Promise<void> => {
     const outcome = { state: 'unknown', why: `${doubt}. ${CHECK_SERVICE}` } as const;
