@@ -19,7 +19,7 @@ import { registerQueues } from './desk/queues.ts';
 import { registerMessageDetails } from './messages/details.ts';
 import { registerSearch } from './messages/search.ts';
 import type { Health } from './status/facts.ts';
-import { exportQueues } from './queue-metrics.ts';
+import { exportQueues } from './desk/metrics.ts';
 import { exportKinds } from './status/metrics.ts';
 import { registerOverview } from './status/overview.ts';
 import { type RouteContext, webPartsOf } from './plugin.ts';

@@ -3,7 +3,7 @@ import { Registry } from 'prom-client';
 import { registerMetrics } from '../../apis/http/http-server.ts';
 import { createSourceMetrics } from '../../apis/source/publishing.ts';
 import { createWebMetrics } from '../../apis/web/metrics.ts';
-import { exportQueues } from '../../apis/web/queue-metrics.ts';
+import { exportQueues } from '../../apis/web/desk/metrics.ts';
 import { exportKinds } from '../../apis/web/status/metrics.ts';
 import { createConsumerMetrics } from '../../consumer/observers/metrics.ts';
 import { createRelayMetrics } from '../../kafka-relay/relay.ts';

@@ -3,7 +3,7 @@ import { listQueuesWithLetters } from '../../../desk/store/queue-counts.ts';
 import type { Database } from '../../../db/pool.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { matchesQueue, baseKindName } from '../../../messages/virtual-hosts.ts';
-import { readQueueAddresses } from '../queue-addresses.ts';
+import { readQueueAddresses } from '../desk/addresses.ts';
 import type { StoredProblem } from './select.ts';
 
 export interface Scope {

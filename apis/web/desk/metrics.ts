@@ -1,15 +1,15 @@
 // Exports the letters of other programs by the queue in which they died. We keep their dead-letter queues empty, so these gauges replace
 // the queue lengths on which teams had their alerts.
 import type { Registry } from 'prom-client';
-import { countLettersByQueue } from '../../desk/store/queue-counts.ts';
-import { namesOfForeign } from '../../messages/message-kind.ts';
-import { shareReading } from '../../runtime/abort.ts';
-import { createMeters } from '../../runtime/meters.ts';
-import { logFailure } from '../../runtime/programming-errors.ts';
-import { groupedBy } from './by-kind.ts';
-import { onScrape } from './metrics.ts';
-import { readQueueAddresses } from './queue-addresses.ts';
-import type { Services } from './services.ts';
+import { countLettersByQueue } from '../../../desk/store/queue-counts.ts';
+import { namesOfForeign } from '../../../messages/message-kind.ts';
+import { shareReading } from '../../../runtime/abort.ts';
+import { createMeters } from '../../../runtime/meters.ts';
+import { logFailure } from '../../../runtime/programming-errors.ts';
+import { groupedBy } from '../by-kind.ts';
+import { onScrape } from '../metrics.ts';
+import { readQueueAddresses } from './addresses.ts';
+import type { Services } from '../services.ts';
 
 /** A queue's name comes from the headers of a letter, so publishers could add any number of series. */
 const MAX_QUEUES = 5_000;

@@ -1,8 +1,8 @@
 // Finds the virtual host of another program's queue, and its name there, from the name under which we show it.
-import { readVirtualHostNames } from '../../desk/store/origins.ts';
-import type { Database } from '../../db/pool.ts';
-import { isForeign, type Kinds, namesOfForeign } from '../../messages/message-kind.ts';
-import { nameInBroker, type QueueAddress } from '../../messages/virtual-hosts.ts';
+import { readVirtualHostNames } from '../../../desk/store/origins.ts';
+import type { Database } from '../../../db/pool.ts';
+import { isForeign, type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
+import { nameInBroker, type QueueAddress } from '../../../messages/virtual-hosts.ts';
 
 export interface QueueAddresses {
   /** The kinds that hold the letters of other programs, including those of virtual hosts that this process has not listed yet. */

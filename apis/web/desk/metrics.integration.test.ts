@@ -1,8 +1,8 @@
 import { Registry } from 'prom-client';
 import { expect, test } from 'vitest';
-import { eventually } from '../../test/harness/eventually.ts';
-import { kinds, logger, useQueueLetters } from './desk/letters.fixture.ts';
-import { exportQueues, nextSeries } from './queue-metrics.ts';
+import { eventually } from '../../../test/harness/eventually.ts';
+import { kinds, logger, useQueueLetters } from './letters.fixture.ts';
+import { exportQueues, nextSeries } from './metrics.ts';
 
 const { pool, addLetters } = useQueueLetters();
 
