@@ -2,7 +2,7 @@ import { checkBrokerSettings, withAttemptLog } from '../config/broker.ts';
 import { LONGEST_DELAY } from '../messages/failure.ts';
 import { type Lane, lanesOf, PRIMARY_LANE } from '../messages/lanes.ts';
 import type { Listener } from '../messages/listener.ts';
-import { type AnyKind, type Kinds, mapKinds } from '../messages/message-kind.ts';
+import { type Kinds, mapKinds } from '../messages/message-kind.ts';
 import { checkForBroker } from '../messages/plugin.ts';
 import { checkRetention } from '../messages/retention.ts';
 import { delaysOf, policiesOf, retryPolicyOf } from '../messages/retries.ts';
@@ -22,14 +22,6 @@ import {
 } from '../runtime/settings.ts';
 import type { Trust } from './broker/deliveries.ts';
 import { createDecide } from './pipeline/outcome.ts';
-
-/** @internal */
-declare module '../messages/plugin.ts' {
-  interface Plugin {
-    /** Takes one of the plugin's kinds, and returns it with its handler bound to the consumer's settings. */
-    forConsumer?: (kind: AnyKind, configuration: ConsumerConfiguration, kinds: Kinds) => AnyKind;
-  }
-}
 
 /**
  * A message is requeued if its handler hasn't started within this many milliseconds. Otherwise, the broker would time out the
@@ -122,9 +114,8 @@ export function setUpConsumer(env: NodeJS.ProcessEnv, given: Kinds, listeners: r
   const configuration = readConsumerConfiguration(withAttemptLog(given, env));
   checkRetention(given, env, 'consumer');
   checkForBroker(given, configuration.rabbitmq);
-  const prepared = (kind: AnyKind): AnyKind =>
-    (kind.plugins ?? []).reduce((one, { forConsumer }) => forConsumer?.(one, configuration, given) ?? one, kind);
-  const kinds = mapKinds(given, prepared);
+  // The consumer adds kinds to this map while it runs, so it needs its own copy.
+  const kinds = mapKinds(given, (kind) => kind);
   const lanes = lanesOf(kinds);
   checkRuns(kinds);
   // The destination decides which kind has lane `primary`, so a list may name it although no kind uses it yet.

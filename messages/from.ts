@@ -1,4 +1,4 @@
-// Types for the `from` option and `deadLettersOf`. Both are implemented in `plugins/queues/`.
+// Types for the `from` option and `deadLettersOf`. They are implemented in `plugins/queues/` and `desk/`.
 import type { Bytes } from './bytes.ts';
 import type { Metadata } from './received.ts';
 

@@ -8,10 +8,6 @@ export const queuesPart: WebPart = {
     queuesOf(kinds, 'handler').map(({ kind, queue }) => ({
       source: queue.source,
       by: 'queue',
-      queue: {
-        name: realName({ prefix: '' }, queue.name),
-        inspect: inspectorOfNamedQueue(kinds, kind),
-        sendsBack: false,
-      },
+      queue: { name: realName({ prefix: '' }, queue.name), inspect: inspectorOfNamedQueue(kinds, kind) },
     })),
 };

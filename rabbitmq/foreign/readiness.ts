@@ -44,4 +44,3 @@ export function createReadiness(
       },
   };
 }
-export type Readiness = ReturnType<typeof createReadiness>;
