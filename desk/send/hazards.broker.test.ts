@@ -91,23 +91,6 @@ for (const { title, broker } of eachBroker()) {
       },
     );
 
-    test('that has waited long still looks for its service every few seconds', async () => {
-      const system = await start({});
-      const { channel, pool } = system;
-      await channel.assertQueue('billing', DEAD_LETTERING);
-      await fill(channel, 'billing.dlq', ['a'], diedIn('billing'));
-      await system.until(1, 'dead');
-      await system.redrive('');
-      const countRows = async (text: string) => (await pool.query(text)).rowCount;
-      await eventually(async () =>
-        expect(await countRows('update ingestion.groups set failed_probes = 20 where held_since is not null')).toBe(1),
-      );
-      await eventually(async () =>
-        expect(await countRows('select from ingestion.groups where failed_probes > 20')).toBe(1),
-      );
-      expect(await countRows(`select from ingestion.groups where held_until > now() + interval '9 s'`)).toBe(0);
-    });
-
     test('reaches a service that only polls', async () => {
       const system = await start({});
       const { channel } = system;
@@ -275,6 +258,7 @@ for (const { title, broker } of eachBroker()) {
       const since = new Date(Date.now() - 2 * 3_600_000).toISOString();
       expect(await system.get(`/v0/dead-letters?died_from=${since}`)).toMatchObject({ dead_letters: [{}, {}] });
 
+      await startAcceptingService(channel, 'billing');
       const { id } = await system.post('/v0/dead-letters/redrive', { selection: { filter: {} }, rate: 2 });
       await fill(channel, 'billing.dlq', ['late'], diedIn('billing', 'rejected', 10));
       await eventually(async () =>

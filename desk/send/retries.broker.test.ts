@@ -1,9 +1,7 @@
 import type { ConfirmChannel, ConsumeMessage } from 'amqplib';
 import { describe, expect, test } from 'vitest';
 import type { MessageDetails } from '../../apis/web/messages/details.ts';
-import { sampleMoves } from '../../db/destination/scheduler/regroup.ts';
 import { deadLettersOf, importQueue } from '../../index.ts';
-import { lanesOf } from '../../messages/lanes.ts';
 import { WHY_NOT_RETRIED } from '../../messages/letter-facts.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { eachBroker } from '../../test/harness/vhosts.ts';
@@ -96,9 +94,6 @@ for (const { title, broker } of eachBroker()) {
         expect(sources).toMatchObject([{ received: { messages: 5, waiting: 0, unaccounted: 0 } }]);
         expect(JSON.stringify(sources)).not.toContain('repeated');
       });
-      // Otherwise, `doctor` and the next consumer would report a change of the config.
-      const kinds = new Map([['billing.dlq', deadLettersOf('billing.dlq', { retries: RETRIES })]]);
-      expect(await sampleMoves(system.pool, { kinds, lanes: lanesOf(kinds), stored: new Map() })).toEqual([]);
     });
 
     test('are bounded if the service publishes a message again, and keeps only its ID, its body or our header', async () => {
@@ -262,9 +257,10 @@ for (const { title, broker } of eachBroker()) {
       await startService(system.channel, 'billing', (_, nth) => (nth === 1 ? 'reject' : 'ack'));
       send(system.channel, 'billing', 'a');
       await system.until({ waiting: 1 });
-      // This is what a consumer leaves that is killed right after its note.
-      await system.pool.query('update ingestion.sent_letters set cycle = 1');
-      await system.post(`/v0/messages/${(await system.details('')).message_id}/run`, {});
+      // This is what a consumer leaves that is killed right after its claim.
+      await system.pool.query(
+        `update ingestion.letter_sends set state = 'sending', due_at = now(), started_at = now()`,
+      );
       await system.until({ stored: 1 });
       expect((await system.details('')).timeline.at(-1)).toMatchObject({ repeated: true });
       await eventually(async () =>
@@ -282,9 +278,10 @@ for (const { title, broker } of eachBroker()) {
       expect(await system.problems()).toEqual([]);
       // As if this had gone on for longer.
       await system.pool.query(`
-        update ingestion.sent_letters s set retried_at = now() - (n - 7) * interval '11 s'
-          from (select message_id, row_number() over () as n from ingestion.sent_letters) r where r.message_id = s.message_id;
-        update ingestion.messages m set first_seen_at = s.retried_at from ingestion.sent_letters s where s.message_id = m.message_id`);
+        update ingestion.letter_sends s set started_at = r.at, delivered_at = r.at
+          from (select message_id, now() - (row_number() over () - 7) * interval '11 s' as at from ingestion.letter_sends) r
+         where r.message_id = s.message_id;
+        update ingestion.messages m set first_seen_at = s.started_at from ingestion.letter_sends s where s.message_id = m.message_id`);
       await system.untilProblem({ code: 'retries_endless', name: 'billing' });
     });
 

@@ -4,9 +4,9 @@ import type { View } from '../../rabbitmq/survey.ts';
 import { deathOf } from '../read/death.ts';
 import type { StoredLetter } from '../letter.ts';
 import { messageOf } from '../frameworks/message.ts';
+import { letterWith } from '../store/letters.fixture.ts';
 import { createPlanner } from './route.ts';
 
-const hashes = { body: '', id: undefined, death: '' };
 const BROKER: Described = {
   queues: {
     dead: {},
@@ -40,7 +40,7 @@ function plan(
     down = '',
   }: { mayDeclare?: boolean; options?: object; view?: View; down?: string } = {},
 ) {
-  const death = { ...deathOf(messageOf({ queue: 'dead', headers }, Buffer.alloc(0))), hashes };
+  const death = deathOf(messageOf({ queue: 'dead', headers }, Buffer.alloc(0)));
   const planReturn = createPlanner({
     view,
     depthOf(name) {
@@ -51,7 +51,7 @@ function plan(
     missingPermissions: (through) => Promise.resolve(typeof through === 'object' && !mayDeclare ? ['configure'] : []),
   });
   return planReturn(
-    { queue: 'dead', exchange: '', routingKey: 'dead', headers, bytes: '', rawProperties: '', death, ...more },
+    { ...letterWith({ queue: 'dead', routingKey: 'dead', body: '' }), headers, death, ...more },
     { watch: 0, deadLetterQueue: 'dead', isCanary: false, ...options },
   );
 }
@@ -193,9 +193,9 @@ test('a Celery task is only refused if it has expired', async () => {
 test('a signed Symfony message is refused if its body would have to change', async () => {
   const name = String.raw`Symfony\\Component\\Messenger`;
   const bytesWith = (stamp: string) =>
-    btoa(String.raw`O:36:\"${name}\\Envelope\" ${name}\\Stamp\\${stamp}\";a: Envelope\0message`);
-  expect(await plan({ 'Body-Sign': '' }, { bytes: bytesWith('RedeliveryStamp') })).toEqual(refused('signature'));
-  expect(await plan({ 'Body-Sign': '' }, { bytes: bytesWith('BusNameStamp') })).toHaveProperty('route');
+    Buffer.from(String.raw`O:36:\"${name}\\Envelope\" ${name}\\Stamp\\${stamp}\";a: Envelope\0message`);
+  expect(await plan({ 'Body-Sign': '' }, { body: bytesWith('RedeliveryStamp') })).toEqual(refused('signature'));
+  expect(await plan({ 'Body-Sign': '' }, { body: bytesWith('BusNameStamp') })).toHaveProperty('route');
 });
 
 test.each([

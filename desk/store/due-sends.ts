@@ -34,11 +34,10 @@ export async function insertDueSends(client: Database, operation: string, reques
 export const hasUnsent = (database: Database, operation: string): Promise<boolean> =>
   hasRow(database, `select from ingestion.letter_sends where ${IS_UNSENT} and ${OPERATION} = $1 limit 1`, [operation]);
 
-/** Counts the letters that these operations have taken, and that the broker has not confirmed yet. */
-export async function countUnsent(database: Database, operations: readonly string[]): Promise<Map<string, number>> {
-  if (operations.length === 0) return new Map();
-  const text = `select ${OPERATION}, count(*)::int from ingestion.letter_sends where ${IS_UNSENT} and ${OPERATION} = any ($1::uuid[]) group by 1`;
-  return new Map(await rowsOf<[string, number]>(database, { rowMode: 'array', text, values: [operations] }));
+/** Counts the letters that an operation has taken, and that the broker has not confirmed yet. */
+export async function countUnsent(database: Database, operation: string): Promise<number> {
+  const text = `select count(*)::int as letters from ingestion.letter_sends where ${IS_UNSENT} and ${OPERATION} = $1`;
+  return (await rowsOf<{ letters: number }>(database, text, [operation]))[0]?.letters ?? 0;
 }
 
 /** A backlog has the unsent letters of one operation for one queue, or else the retries of that queue. */

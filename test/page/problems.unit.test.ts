@@ -111,7 +111,7 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     'warning',
     'retries_waiting:mail',
     {
-      retries: { queues: [], waiting: [{ lane: 'copies', queue: 'mail', waitsFor: DETAIL, since: new Date(EARLIER) }] },
+      retries: { queues: [], waiting: [{ kind: 'copies', queue: 'mail', waitsFor: DETAIL, since: new Date(EARLIER) }] },
     },
     { retries: undefined },
   ],

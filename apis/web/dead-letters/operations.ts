@@ -16,6 +16,7 @@ import {
   type Operation as KnownOperation,
   type StateChange,
 } from '../../../db/destination/dead-letters/operations.ts';
+import { countUnsent } from '../../../desk/store/due-sends.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
@@ -200,7 +201,9 @@ export function registerOperations(
 
   async function withError(operation: KnownOperation, known?: ReadonlyMap<string, FateCounts>) {
     const fates = (known ?? (await readFates([operation]))).get(operation.id);
-    return shownOperation(operation, kinds, fates, await explainStop(operation, fates));
+    const maySend = operation.underWay > 0 && operation.state !== 'done';
+    const unsent = maySend ? await countUnsent(pool, operation.id) : 0;
+    return shownOperation(operation, kinds, fates, await explainStop(operation, fates), unsent);
   }
   const onRequest = guard.reading;
 
@@ -283,13 +286,16 @@ export function shownOperation(
   kinds: Kinds,
   fates = NO_FATES,
   step: Step = NO_FATES,
+  unsent = 0,
 ): Static<typeof Operation> {
   const { waitsForQueue, to, ...rest } = operation;
   // The filter of `again` is not about dead letters, so it would read as if the operation had taken those.
   const filter = operation.again ? null : operation.filter;
   const { state, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
   const hasOnlyLetters = operation.kinds.length > 0 && operation.kinds.every((name) => isForeign(kinds, name));
-  const waiting = state === 'done' ? 0 : Math.max(0, total - taken);
+  const untaken = state === 'done' ? 0 : Math.max(0, total - taken);
+  // The unsent letters are counted a moment after the operation was read.
+  const withSender = Math.min(unsent, operation.underWay);
   return {
     ...shown({ ...rest, body: null }),
     ...(operation.waitsFor !== null && waitsForQueue && { waits_for_queue: waitsForQueue }),
@@ -311,11 +317,11 @@ export function shownOperation(
     canary: maxDeadShare === null ? null : { max_dead_share: maxDeadShare, step: operation.canaryStep ?? 1 },
     messages: {
       total: Math.max(total, taken),
-      waiting,
-      sent: taken,
+      waiting: untaken + withSender,
+      sent: taken - withSender,
       stored: operation.stored,
       ...partsOf(deadAgain, fates),
-      skipped: Math.max(0, total - taken - waiting),
+      skipped: Math.max(0, total - taken - untaken),
     },
     ...reasonsOf(fates),
   };
