@@ -228,7 +228,7 @@ for (const { title, broker } of eachBroker()) {
       await system.untilLetters('actors mail', [{ state: 'dead', cycle: 1, error_message: 'KeyError' }]);
     });
 
-    test('stop a canary if they die again, and that attempt is recorded', async () => {
+    test('stop a canary if they die again, and that death is recorded', async () => {
       await system.declare('broken', 'long.dlq');
       for (let n = 0; n < 3; n += 1) {
         system.channel.publish('events', 'to.broken', Buffer.from('{}'));
@@ -242,7 +242,7 @@ for (const { title, broker } of eachBroker()) {
       );
       expect(await system.letters('broken')).toMatchObject([{ state: 'dead' }, { state: 'dead' }, { state: 'dead' }]);
       const [messageId] = String(properties.headers?.[LETTER_HEADER]).split(':');
-      const text = `select from ingestion_log.attempts where message_id = $1 and cycle = 1 and document ->> 'outcome' = 'dead'`;
+      const text = 'select from ingestion.letter_deaths where message_id = $1 and cycle = 1';
       await eventually(async () => expect((await system.pool.query(text, [messageId])).rowCount).toBe(1));
     });
 

@@ -9,9 +9,10 @@ import { retry } from '../../runtime/keep-running.ts';
 import type { DeskContext } from '../context.ts';
 import { reportSent } from '../events.ts';
 import { messageOfLetter, propertiesOfLetter } from '../frameworks/message.ts';
-import { writeMark } from '../read/identity.ts';
+import { contentHashesOf, writeMark } from '../read/identity.ts';
 import { sendersOf } from '../read/progress.ts';
 import { type Backlog, type Claim, claimSends, confirmSends, withdrawSends } from '../store/due-sends.ts';
+import { updateHashes } from '../store/letters.ts';
 import { findQueueIds } from '../store/queues.ts';
 import { CHECK_SERVICE } from '../store/sends.ts';
 import type { Answer, Broker, Outgoing } from './broker.ts';
@@ -40,8 +41,18 @@ const TOO_SLOW = hazard('wait', 'the database answers too slowly', 'Letters cont
 const SLOW_CONFIRMATION = 5_000;
 const UNCONFIRMED = 'RabbitMQ has not confirmed the last letters yet. Check whether it has a memory or disk alarm';
 
+type Prepared = Planned & Claim & { outgoing: Outgoing };
+
 const dropsAfterOf = ({ plan }: Planned): number =>
   plan.hazards.reduce((shortest, { dropsAfter = Infinity }) => Math.min(shortest, dropsAfter), Infinity);
+
+/** The rules by which we identify a framework's messages can change, and we will apply today's to the next death. */
+function outdatedHashesAmong(sends: readonly Prepared[]) {
+  return sends.flatMap(({ messageId, letter: { hashes }, outgoing: { changes, properties } }) => {
+    const current = contentHashesOf(changes.message, properties.messageId);
+    return current.body === hashes.body && current.id === hashes.id ? [] : { messageId, ...current };
+  });
+}
 
 export function createDispatch(kind: AnyKind, pool: Pool, context: DeskContext): Dispatch {
   const { logger, cutOff } = context;
@@ -59,14 +70,15 @@ export function createDispatch(kind: AnyKind, pool: Pool, context: DeskContext):
     };
   }
 
-  async function claimsOf({ operation, queue }: Backlog, letters: readonly Planned[], { view }: Broker) {
+  async function prepare({ operation, queue }: Backlog, letters: readonly Planned[], { view }: Broker) {
     const deadLetterQueues = letters.flatMap(({ plan }) => plan.deadLetterQueue ?? []);
     const idOf = await findQueueIds(pool, kind.name, deadLetterQueues);
-    return letters.map((send): Planned & Claim => {
+    return letters.map((send): Prepared => {
       const { route, deadLetterQueue } = send.plan;
       const dropsAfter = dropsAfterOf(send);
       return {
         ...send,
+        outgoing: outgoingOf(send),
         route,
         deadLetterQueue: deadLetterQueue === undefined ? undefined : idOf(deadLetterQueue),
         canaryDetour: operation?.isCanary ? detourOf(send.letter, queue, view.survey) : undefined,
@@ -85,8 +97,8 @@ export function createDispatch(kind: AnyKind, pool: Pool, context: DeskContext):
       },
     });
 
-  async function publish(backlog: Backlog, letters: readonly Planned[], broker: Broker): Promise<Answer[]> {
-    const sending = broker.send(letters.map(outgoingOf));
+  async function publish(backlog: Backlog, letters: readonly Prepared[], broker: Broker): Promise<Answer[]> {
+    const sending = broker.send(letters.map(({ outgoing }) => outgoing));
     if (!(await inTime(sending, SLOW_CONFIRMATION)))
       void noteWait(pool, kind, backlog, UNCONFIRMED).catch(() => undefined);
     return sending;
@@ -108,7 +120,8 @@ export function createDispatch(kind: AnyKind, pool: Pool, context: DeskContext):
   return async (backlog, letters, broker) => {
     const { operation } = backlog;
     const result: Dispatched = { sent: 0, refusals: [], left: [], obstacle: undefined };
-    const claims = await claimsOf(backlog, letters, broker);
+    const claims = await prepare(backlog, letters, broker);
+    await updateHashes(pool, outdatedHashesAmong(claims));
     const claimedAt = performance.now();
     const claimed = await claimSends(pool, { operation: operation?.id, lane: context.lanes.of(kind.name) }, claims);
     const sentAt = performance.now();

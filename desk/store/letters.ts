@@ -1,8 +1,10 @@
-// Reads the table `letters`, which has the content of each letter.
+// The table `letters` has the content of each letter.
+import { bulkOf } from '../../db/bulk.ts';
+import { ID } from '../../db/destination/messages/change.ts';
 import { type Database, rowsOf } from '../../db/pool.ts';
 import { describeProperties } from '../../rabbitmq/foreign/headers.ts';
 import { withMessageInside } from '../frameworks/message.ts';
-import type { StoredLetter } from '../letter.ts';
+import type { LetterHashes, StoredLetter } from '../letter.ts';
 import { decodeQueue, nameOfQueue } from './queues.ts';
 
 /** The content of the column `route`. */
@@ -72,4 +74,15 @@ export async function readLetter(database: Database, messageId: string): Promise
   const text = `select ${LETTER_COLUMNS} from ingestion.letters l where message_id = $1 and body is not null`;
   const [row] = await rowsOf<LetterRow>(database, text, [messageId]);
   return row && letterOfRow(row);
+}
+
+type Rehashed = Pick<StoredLetter, 'messageId'> & Omit<LetterHashes, 'death'>;
+const HASHES = bulkOf<Rehashed>({ ...ID, body_hash: ['uuid', ({ body }) => body], id_hash: ['uuid', ({ id }) => id] });
+
+export async function updateHashes(database: Database, letters: readonly Rehashed[]): Promise<void> {
+  if (letters.length === 0) return;
+  await database.query(
+    `update ingestion.letters l set body_hash = i.body_hash, id_hash = i.id_hash from ${HASHES.unnest()} where l.message_id = i.message_id`,
+    HASHES.values(letters),
+  );
 }
