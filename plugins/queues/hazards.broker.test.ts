@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { deadLettersOf, defineConfig, defineKind, importQueue, previewImport, Type } from '../../index.ts';
+import { describeProperties } from '../../rabbitmq/foreign/headers.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
@@ -67,8 +68,9 @@ for (const { title, broker } of eachBroker()) {
       expect(odd.properties.messageId).toBe('UNDELIVERABLE');
       channel.ack(odd);
       await eventually(async () => expect((await pool.query('select from ingestion.messages')).rowCount).toBe(200));
-      const counts = `select max(substring(convert_from(body, 'utf8') from '"x-delivery-count":(\\d+)')::int) from ingestion.message_bodies`;
-      expect((await pool.query(counts)).rows).toEqual([{ max: 1 }]);
+      const { rows } = await pool.query<{ properties: Buffer }>('select properties from ingestion.letters');
+      const counts = rows.map(({ properties }) => describeProperties(properties).headers['x-delivery-count'] ?? 0);
+      expect(Math.max(...counts.map(Number))).toBe(1);
       await eventually(() => expect(system.consumer.notReady()).toBeUndefined());
     });
 

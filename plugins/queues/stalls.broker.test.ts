@@ -116,7 +116,7 @@ for (const { title, broker } of eachBroker()) {
       const system = await start([deadLettersOf('stuck')]);
       const client = await system.pool.connect();
       try {
-        await client.query('begin; lock ingestion.message_bodies in share mode');
+        await client.query('begin; lock ingestion.letters in share mode');
         await fill(system.channel, 'stuck', ['a']);
         await eventually(() => expect(system.reported.join()).toContain('stuck makes no progress: storing'));
         expect(await readyIn(system.channel, 'stuck')).toBe(0);
