@@ -1,11 +1,8 @@
 // Opens the wrappers into which some frameworks put a failed message. We store and give back the wrapper as we have read it, but show,
 // identify and send the message inside.
-import type { Payload } from '../../messages/incoming.ts';
-import type { AnyKind } from '../../messages/message-kind.ts';
 import type { Metadata } from '../../messages/received.ts';
 import { decodeTable, joinTable, wireNameOf, wireNumberOf } from '../../rabbitmq/field-tables.ts';
 import { joinProperties, type SplitProperties, splitProperties } from '../../rabbitmq/raw-properties.ts';
-import { decodeDelivery } from '../../rabbitmq/foreign/decode.ts';
 import { plainHeaders } from '../../rabbitmq/foreign/headers.ts';
 import { firstAnswer, FRAMEWORKS } from './all.ts';
 import type { FailedMessage, Unwrapped } from './framework.ts';
@@ -102,11 +99,4 @@ export function propertiesOfLetter(letter: StoredLetter): SplitProperties {
   if (!wrapper) return own;
   const inner = wirePropertiesOf(wrapper);
   return { ...inner, headers: [...new Map([...(inner.headers ?? []), ...(own.headers ?? [])])] };
-}
-
-/** Returns the data that the desk shows and searches. A body that is not JSON has none, which is not an error. */
-export function payloadOf(message: FailedMessage, kind: AnyKind): Payload {
-  const { queue, exchange, routingKey, headers, properties, body } = message;
-  const { payload } = decodeDelivery(body, { queue, exchange, routingKey, headers, properties }, kind);
-  return 'error' in payload ? { data: undefined } : payload;
 }

@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { startOperation } from '../../../db/destination/dead-letters/commands.ts';
+import { insertLetter } from '../../../desk/store/letters.fixture.ts';
+import { findQueueIds } from '../../../desk/store/queues.ts';
 import { kindsOf } from '../../../messages/message-kind.ts';
 import { order as orderKind } from '../../../plugins/orders/kind.ts';
 import { deadLettersOf } from '../../../plugins/desk/kind.ts';
@@ -223,12 +225,13 @@ test('causes and counts name their kinds, and letters under an alias belong to t
 });
 
 test("the queues of a letter's sends are decoded, and do not reveal hidden values", async () => {
-  const { desk, details } = await setUp(kindsOf(deadLettersOf('dlq', { name: 'order', hide: ['tenant'] })));
-  const [id = ''] = await desk.addLetters(1, { body: () => Buffer.from('{"data":{"tenant":"açaí-shop"}}') });
+  const kind = deadLettersOf('dlq', { hide: ['tenant'] });
+  const { desk, details } = await setUp(kindsOf(kind));
+  const { messageId: id } = await insertLetter(desk.pool, kind, { body: '{"tenant":"açaí-shop"}' });
+  const queue = 'billing açaí-shop';
   await desk.query(
-    `insert into letter_sends (message_id, cycle, attempt, origin, state, kind, queue, dead_letter_queue)
-     values ($1, 0, 0, 'redrive', 'died_again', 'order', $2, '')`,
-    [id, encodeURIComponent('billing açaí-shop')],
+    `insert into letter_sends (message_id, cycle, origin, state, queue) values ($1, 0, 'redrive', 'died_again', $2)`,
+    [id, (await findQueueIds(desk.pool, kind.name, [queue]))(queue)],
   );
   expect((await details(id)).sends).toMatchObject([{ queue: 'billing [hidden]', dead_letter_queue: null }]);
 });

@@ -1,3 +1,4 @@
+import type { Static } from 'typebox';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { MAX_SHOWN_BYTES } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { dropLetterContent } from '../../../db/destination/dead-letters/letter-content.ts';
@@ -12,6 +13,7 @@ import { ApiError } from '../../http/errors.ts';
 import type { Guard } from '../access/guard.ts';
 import { registerDeadLetters } from '../dead-letters/dead-letters.ts';
 import type { ExportPage } from '../dead-letters/export.ts';
+import type { LetterDetails } from '../dead-letters/letter.ts';
 import { openGuard, serve, silent } from '../dead-letters/letters.fixture.ts';
 
 const kind = deadLettersOf('billing.dlq');
@@ -62,6 +64,14 @@ test('an export leaves out a large letter, which can still be downloaded', async
   const { get, exported } = await setUp(body);
   expect(await exported()).toMatchObject({ body: null, body_bytes: body.length });
   expect((await get('/original')).rawPayload.equals(body)).toBe(true);
+});
+
+test('the details of a large letter have the start of its data and of its bytes', async () => {
+  const large = JSON.stringify({ text: 'x'.repeat(1_100_000) });
+  const { get } = await setUp(large);
+  const { body, received } = (await get()).json<Static<typeof LetterDetails>>();
+  expect([body?.cut, body?.text.length, received?.original?.text.length]).toEqual([true, MAX_SHOWN_BYTES, 65_536]);
+  expect(received?.original).toMatchObject({ bytes: large.length, cut: true });
 });
 
 test('a letter whose content is gone is shown without it', async () => {
