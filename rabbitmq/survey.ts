@@ -89,6 +89,8 @@ interface Statistics {
   emptyPolls: number | undefined;
   /** Whether `emptyPolls` has risen in the last few seconds. */
   hasRecentEmptyPolls: boolean;
+  /** Erlang's measure of the work that the queue has done. The queue reports it together with its depth, so a new value shows a new report. */
+  reductions?: number | undefined;
 }
 
 /** Stands for the tag of a consumer that the queue counts, but that our user may not see, because it lacks the tag `monitoring`. */
@@ -108,7 +110,7 @@ const LISTING_TIMEOUT = 20_000;
 const QUEUE_COLUMNS = [
   ...['name', 'type', 'durable', 'auto_delete', 'exclusive', 'state', 'arguments', 'policy', 'operator_policy'],
   ...['messages_ready', 'message_bytes_ready', 'messages_unacknowledged', 'message_stats', 'consumers'],
-  ...['node', 'members'],
+  ...['node', 'members', 'reductions'],
 ];
 
 type Fields = Record<string, unknown>;
@@ -282,6 +284,7 @@ function statisticsOf(listed: Fields): Statistics {
     redelivered: count(totals.redeliver),
     emptyPolls: totals.get_empty === undefined ? undefined : count(totals.get_empty),
     hasRecentEmptyPolls: rateOf('get_empty') > 0,
+    reductions: typeof listed.reductions === 'number' ? listed.reductions : undefined,
   };
 }
 

@@ -437,7 +437,8 @@ CREATE TABLE ingestion.queue_readers (
 CREATE TABLE ingestion.queues (
   id integer NOT NULL GENERATED ALWAYS AS IDENTITY, kind text COLLATE "C" NOT NULL, name text COLLATE "C" NOT NULL,
   up_at timestamp with time zone, read_until timestamp with time zone, delivered bigint, fetched bigint,
-  retries_wait_for text, retries_wait_since timestamp with time zone,
+  stopped_until timestamp with time zone, finished_until timestamp with time zone, retries_wait_for text,
+  retries_wait_since timestamp with time zone,
   CONSTRAINT queues_pkey PRIMARY KEY (id),
   CONSTRAINT queues_kind_name_key UNIQUE (kind, name)
 ) WITH (fillfactor=50);

@@ -133,21 +133,40 @@ const EXPOSED = {
   queued: `state = 'queued'`,
   expired: `state = 'queued' and expires_at < now()`,
   canaries: IS_CANARY,
+  // Only the letter itself says whether it is persistent, so the caller has to check that.
+  transient: 'true',
 };
 
 /** Selects the open sends of a sort that started before a time. */
 export interface Exposure {
   sends: keyof typeof EXPOSED;
   startedBefore: number;
+  /** These times further limit the sends whose watch has begun. */
+  watchEndsAfter?: number;
+  watchEndsBefore?: number;
+  /** Leaves out the letters with which their service has finished. */
+  sparesFinished?: boolean;
 }
 
-export const readExposed = (pool: Pool, { ids }: Watch, exposure: Exposure, limit: number): Promise<SendKey[]> =>
-  rowsOf<SendKey>(
+// A service that parks its letters itself may acknowledge one long before it gives up on it.
+const IS_FINISHED = `sent_at <= (select finished_until from ingestion.queues where id = $1)
+  and (select died_of from ingestion.messages where message_id = s.message_id) in ('rejected', 'delivery_limit')`;
+
+/** Returns the exposed sends in the order of their letters' IDs, starting after the ID `after`. */
+export function readExposed(pool: Pool, { ids }: Watch, exposure: Exposure, after?: string): Promise<SendKey[]> {
+  const { sends, startedBefore, watchEndsAfter = -Infinity, watchEndsBefore = Infinity, sparesFinished } = exposure;
+  return rowsOf<SendKey>(
     pool,
-    `select message_id as "messageId", cycle, origin from ingestion.letter_sends
-      where ${OF_WATCH} and ${IS_WATCHED} and started_at < ${timeOf('$3')} and ${EXPOSED[exposure.sends]} limit $4`,
-    [...ids, exposure.startedBefore, limit],
+    `with exposed as materialized (
+       select message_id, cycle, origin, sent_at from ingestion.letter_sends
+        where ${OF_WATCH} and ${IS_WATCHED} and started_at < ${timeOf('$3')} and ${EXPOSED[sends]} and (message_id > $6) is not false
+          and (watch_until > ${timeOf('$4')} and watch_until < ${timeOf('$5')}) is not false order by message_id
+     )
+     select message_id as "messageId", cycle, origin from exposed s
+      where ${sparesFinished ? `(${IS_FINISHED}) is not true` : 'true'} order by message_id limit ${AT_ONCE}`,
+    [...ids, startedBefore, watchEndsAfter, watchEndsBefore, after],
   );
+}
 
 /** Ends the open sends of these letters if the letters have moved on, so that nothing is left to find out. */
 export async function abandonSends(pool: Pool, messageIds: readonly string[]): Promise<void> {

@@ -11,7 +11,16 @@ export interface Observation {
   at: number;
   ready: number;
   consumers: number;
-  statistics?: { at: number; isEmpty: boolean; totals?: Totals | undefined } | undefined;
+  statistics?: Statistics | undefined;
+}
+
+interface Statistics {
+  at: number;
+  isEmpty: boolean;
+  totals?: Totals | undefined;
+  reductions?: number | undefined;
+  /** Whether each report of the queue has new `reductions`. That is so if the broker lists them, and our counts keep the queue busy. */
+  showsEachReport: boolean;
 }
 
 export interface ServiceProgress {
@@ -29,6 +38,8 @@ export interface ServiceProgress {
   idleAt: number;
   /** The service has finished a message since this time. */
   workedSince: number;
+  /** The last surveys that had the queue's previous report, and the one before that. */
+  supersededAt: readonly [previous: number, earlier: number];
   first?: Totals | undefined;
   last?: Observation;
 }
@@ -41,11 +52,36 @@ export const UNOBSERVED: ServiceProgress = {
   purgedAt: -Infinity,
   idleAt: -Infinity,
   workedSince: -Infinity,
+  supersededAt: [-Infinity, -Infinity],
 };
 
-function checkForPurge(before: ServiceProgress, now: Observation): Pick<ServiceProgress, 'vanished' | 'purgedAt'> {
+/** We assume that no broker collects its statistics so rarely that they are older than this. */
+const OLDEST_STATISTICS = 300_000;
+
+/**
+ * A queue reports its depth on one timer, and the management API collects the report on another. An operator can set both to any interval.
+ * So a new report may have waited for its collection, but the next one was made after that. It is newer than the last survey without either.
+ */
+function trackReports({ supersededAt, last }: ServiceProgress, { statistics }: Observation) {
+  const earlier = last?.statistics;
+  const isNew =
+    earlier?.reductions !== undefined && (statistics?.reductions ?? earlier.reductions) !== earlier.reductions;
+  return isNew ? ([earlier.at, supersededAt[0]] as const) : supersededAt;
+}
+
+/** Returns a time that the statistics are known to have reached. `lag` is what we assume if we cannot see the queue's reports. */
+function dateOf({ statistics }: Observation, [, earlier]: ServiceProgress['supersededAt'], lag: number): number {
+  if (!statistics) return -Infinity;
+  return Math.max(earlier, statistics.at - (statistics.showsEachReport ? OLDEST_STATISTICS : lag));
+}
+
+function checkForPurge(
+  before: ServiceProgress,
+  now: Observation,
+  statisticsAt: number,
+): Pick<ServiceProgress, 'vanished' | 'purgedAt'> {
   const { last, purgedAt } = before;
-  const { totals, at: statisticsAt = -Infinity } = now.statistics ?? {};
+  const totals = now.statistics?.totals;
   const earlier = last?.statistics?.totals;
   const isEmptied = last !== undefined && last.ready > 0 && now.ready === 0 && last.consumers === 0;
   const vanished = before.vanished ?? (isEmptied && earlier ? { at: now.at, totals: earlier } : undefined);
@@ -61,34 +97,39 @@ function checkForPurge(before: ServiceProgress, now: Observation): Pick<ServiceP
     totals.finished !== vanished.totals.finished
   )
     return { vanished: undefined, purgedAt };
-  return statisticsAt - LONGEST_LAG > vanished.at
-    ? { vanished: undefined, purgedAt: vanished.at }
-    : { vanished, purgedAt };
+  return statisticsAt > vanished.at ? { vanished: undefined, purgedAt: vanished.at } : { vanished, purgedAt };
 }
 
-/** The statistics of an empty queue may be older than a delivery. We only trust them early if the totals show that the service has since finished all that it has received. */
-function idleTimeOf({ ready, statistics }: Observation, first: Totals | undefined): number {
-  if (ready > 0 || !statistics?.isEmpty) return -Infinity;
-  const { at, totals } = statistics;
+/** The statistics of an empty queue may be older than a delivery. Without a date, they also have to show deliveries that are all finished. */
+function idleTimeOf(
+  now: Observation,
+  first: Totals | undefined,
+  supersededAt: ServiceProgress['supersededAt'],
+): number {
+  if (now.ready > 0 || !now.statistics?.isEmpty) return -Infinity;
+  const { totals } = now.statistics;
   const grown = (name: keyof Totals) => (totals && first ? totals[name] - first[name] : 0);
   const isConfirmed = grown('delivered') > 0 && grown('finished') >= grown('delivered');
-  return at - (isConfirmed ? STATISTICS_LAG : LONGEST_LAG);
+  return dateOf(now, supersededAt, isConfirmed ? LONGEST_LAG : OLDEST_STATISTICS);
 }
 
 export function observe(before: ServiceProgress, now: Observation): ServiceProgress {
   const { at, ready, statistics } = now;
   const [totals, earlier] = [statistics?.totals, before.last?.statistics];
-  const purge = checkForPurge(before, now);
+  const supersededAt = trackReports(before, now);
+  const statisticsAt = dateOf(now, supersededAt, LONGEST_LAG);
+  const purge = checkForPurge(before, now, statisticsAt);
   // Redeliveries also lower the depth, so we rely on that only if there are no totals.
   const shrunk = before.shrunk + (totals ? 0 : Math.max(0, (before.last?.ready ?? 0) - ready));
   const byDepth = purge.vanished ? before.byDepth : advance(before.byDepth, { at, waiting: ready, gone: shrunk });
   // A count needs a total that includes all deliveries before it. Otherwise, those would later count for its backlog.
   const counts = totals && !purge.vanished ? [...before.recent, { at, ready }] : [];
-  const covered = counts.findLastIndex((count) => count.at <= Number(statistics?.at) - LONGEST_LAG);
+  const covered = counts.findLastIndex((count) => count.at <= statisticsAt);
   const count = counts[covered];
   const hasWorked = totals && earlier?.totals && totals.finished > earlier.totals.finished;
   return {
     ...purge,
+    supersededAt,
     shrunk,
     byDepth,
     byTotals:
@@ -97,7 +138,7 @@ export function observe(before: ServiceProgress, now: Observation): ServiceProgr
         : before.byTotals,
     recent: counts.slice(covered + 1),
     first: before.first ?? totals,
-    idleAt: Math.max(before.idleAt, idleTimeOf(now, before.first)),
+    idleAt: Math.max(before.idleAt, idleTimeOf(now, before.first, supersededAt)),
     workedSince: hasWorked ? earlier.at - STATISTICS_LAG : before.workedSince,
     last: now,
   };

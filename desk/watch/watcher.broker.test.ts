@@ -1,119 +1,33 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ConfirmChannel } from 'amqplib';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
 import { readOperation } from '../../db/destination/dead-letters/operations.ts';
-import { deadLettersOf, startConsumer } from '../../index.ts';
+import { startConsumer } from '../../index.ts';
 import { managementOf } from '../../rabbitmq/management.ts';
-import { STATISTICS_LAG, takeSurvey } from '../../rabbitmq/survey.ts';
+import { STATISTICS_LAG } from '../../rabbitmq/survey.ts';
 import { readUptimes } from '../../rabbitmq/uptimes.ts';
 import { eventually } from '../../test/harness/eventually.ts';
+import { useRealTimeouts } from '../../test/harness/timeouts.ts';
 import { eachBroker } from '../../test/harness/vhosts.ts';
 import {
   fill,
   idsOf,
   startAcceptingService,
   startSlowService,
-  systemFor,
   withoutManagement,
 } from '../../plugins/queues/hazards.fixture.ts';
 import type { DeadLettersOptions } from '../../plugins/desk/options.ts';
+import { containing, DEAD_LETTERING, REJECTED, rejection, startWatchedSystem, WATERMARK } from './watcher.fixture.ts';
 
-const DEAD_LETTERING = { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' };
-const REJECTED = 'a consumer of queue billing rejected it';
 const RETRIES = { attempts: 3, delays: ['10ms', '1h'] };
-const containing = (text: string) => expect.stringContaining(text) as string;
-const rejection = () => {
-  const time = { '!': 'timestamp', value: Math.floor(Date.now() / 1_000) };
-  const death = { count: 1, reason: 'rejected', queue: 'billing', exchange: '', 'routing-keys': ['billing'], time };
-  return { headers: { 'x-death': [death] } };
-};
 
 for (const { title, broker } of eachBroker()) {
   describe.skipIf(broker === undefined)(`${title}, the watch of a send`, () => {
     const uptime = async () =>
       Math.min(...(await readUptimes(managementOf(broker?.url ?? '', broker?.managementUrl ?? ''))).values());
 
-    async function start(options: DeadLettersOptions, env: object = {}) {
-      async function prepare(channel: ConfirmChannel) {
-        await channel.assertQueue('billing', DEAD_LETTERING);
-        return env;
-      }
-      const system = await systemFor(broker, { kinds: [deadLettersOf('billing.dlq', options)], prepare });
-      const { pool, channel } = system;
-      const valueOf = async (text: string) => (await pool.query({ text, rowMode: 'array' })).rows[0]?.[0] as unknown;
-      const countSends = (state: string) =>
-        valueOf(`select count(*)::int from ingestion.letter_sends where state = '${state}'`);
-      /** Keeps the locks that the statements take until the returned function is called. */
-      async function holdLocks(statements: string) {
-        const client = await pool.connect();
-        const held = [client];
-        const release = () => held.pop()?.release(true);
-        onTestFinished(release);
-        await client.query(statements);
-        return release;
-      }
-      return {
-        ...system,
-        valueOf,
-        countSends,
-        untilSends: (state: string, count: number) =>
-          eventually(async () => expect(await countSends(state)).toBe(count)),
-        untilWaiting: (id: string, why: string) =>
-          eventually(async () => expect((await readOperation(pool, id))?.waitsFor).toContain(why)),
-        async addDead(...ids: string[]) {
-          await fill(channel, 'billing.dlq', ids, rejection());
-          await system.untilLetters(
-            '',
-            ids.map(() => ({ state: 'dead' })),
-          );
-        },
-        /** Resolves once the watcher has had this many milliseconds after the last change of a send. */
-        untilWatchedFor: (milliseconds: number) =>
-          eventually(async () => {
-            const text = `select up_at > (select max(greatest(sent_at, delivered_at, watch_until)) from ingestion.letter_sends)
-                                         + interval '${milliseconds} ms' from ingestion.watermarks`;
-            expect(await valueOf(text)).toBe(true);
-          }),
-        /** Redrives to a busy service, which then stops, so that a letter stays in its queue. Resolves with the ID of the operation. */
-        async strandLetter(maxDeadShare: number | null) {
-          const service = await startSlowService(channel, 'billing');
-          await fill(channel, 'billing', ['new']);
-          // If the statistics showed this delivery later, it could be that of the letter.
-          const management = managementOf(system.env.RABBITMQ_URL, broker?.managementUrl ?? '');
-          await eventually(async () =>
-            expect((await takeSurvey(management)).queues.get('billing')?.statistics?.delivered).toBe(1),
-          );
-          const id = await system.redrive('', maxDeadShare);
-          await eventually(async () => expect(await countSends('queued')).toBe(1));
-          await service.stop();
-          const text = `select up_at > to_timestamp(${String(await valueOf(`select date_part('epoch', now())`))} + 1) from ingestion.watermarks`;
-          await eventually(async () => expect(await valueOf(text)).toBe(true));
-          return id;
-        },
-        untilTotalDelivered: (count: number) =>
-          eventually(async () => expect(await valueOf('select delivered::int from ingestion.watermarks')).toBe(count)),
-        blockWatcher: () => holdLocks('begin; lock ingestion.letter_readers'),
-        /** Keeps the reader from storing the letter `blocker`, and so all letters behind it, until the returned function is called. */
-        async blockReader() {
-          const release = await holdLocks(`
-            create function public.block() returns trigger language plpgsql as $$
-              begin perform pg_advisory_xact_lock_shared(1); return new; end $$;
-            create trigger block before insert on ingestion.messages for each row when (new.title like '%blocker') execute function public.block();
-            select pg_advisory_lock(1)`);
-          await fill(channel, 'billing.dlq', ['blocker']);
-          await eventually(async () =>
-            expect(
-              await valueOf(
-                `select count(*)::int from pg_locks where locktype = 'advisory' and not granted and objid = 1 and database = (select oid from pg_database where datname = current_database())`,
-              ),
-            ).toBe(1),
-          );
-          return release;
-        },
-      };
-    }
+    const start = (options: DeadLettersOptions, env?: object) => startWatchedSystem(broker, options, env);
 
     test('ends without another attempt, and leaves nothing in the scheduler', async () => {
       const system = await start({ watch: '1s' });
@@ -211,7 +125,7 @@ for (const { title, broker } of eachBroker()) {
       await system.redrive('');
       await system.untilSends('queued', 1);
       await eventually(async () => {
-        const text = `select state <> 'queued' or up_at > sent_at + interval '30 s' from ingestion.letter_sends, ingestion.watermarks`;
+        const text = `select state <> 'queued' or up_at > sent_at + interval '30 s' from ingestion.letter_sends, ${WATERMARK}`;
         expect(await system.valueOf(text)).toBe(true);
       });
       expect(await system.countSends('queued')).toBe(1);
@@ -236,6 +150,22 @@ for (const { title, broker } of eachBroker()) {
       await sleep(STATISTICS_LAG);
       unblock();
       await system.untilLetters('', [{ state: 'waiting', send: 'watching' }]);
+    });
+
+    test('ends although the dead-letter queue is deleted, if the service had finished with the letter', async () => {
+      const system = await start({ watch: '1h' });
+      await system.addDead('a', 'b');
+      const service = await startSlowService(system.channel, 'billing');
+      await system.redrive('billing a');
+      await eventually(() => expect(service.received).toHaveLength(1));
+      system.channel.ackAll();
+      await system.untilFinished();
+      await system.redrive('billing b');
+      await system.untilSends('watching', 2);
+      await system.channel.deleteQueue('billing.dlq');
+      await system.untilLetters('', [{ send: 'watching' }, { send: 'unknown' }]);
+      await system.pool.query(`update ingestion.letter_sends set watch_until = now() where state = 'watching'`);
+      await system.untilLetters('', [{ state: 'stored' }, { state: 'dead' }]);
     });
 
     test('keeps the letter if its queue stops dead-lettering', async () => {
@@ -290,24 +220,39 @@ for (const { title, broker } of eachBroker()) {
       // As if the consumer had been stopped for 40 seconds, in which the watch has passed. The broker must be older than that.
       await eventually(async () => expect(await uptime()).toBeGreaterThan(50_000));
       await system.pool.query(`
-        update ingestion.watermarks set up_at = now() - interval '40 s';
+        update ingestion.queues set up_at = now() - interval '40 s' where up_at is not null;
         update ingestion.letter_sends set started_at = now() - interval '41 s', state = 'watching', watch_until = now()`);
       const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
       onTestFinished(() => consumer.stop());
       await system.untilLetters('', [letter]);
     });
 
+    test('outlasts an outage of the database, even without the management API', async () => {
+      const system = await start({ watch: '1h' }, withoutManagement(broker));
+      await system.addDead('a');
+      await startSlowService(system.channel, 'billing');
+      await system.redrive('');
+      await system.untilWatchedFor(-3_600_000);
+      useRealTimeouts();
+      const unblock = await system.blockWatcher();
+      const isLongGap = `select up_at < now() - interval '7 s' from ${WATERMARK}`;
+      await eventually(async () => expect(await system.valueOf(isLongGap)).toBe(true));
+      unblock();
+      await eventually(async () => expect(await system.valueOf(isLongGap)).toBe(false));
+      await system.untilLetters('', [{ state: 'waiting', send: 'watching' }]);
+    });
+
     test('keeps the letter if the dead-letter queue was replaced while no consumer ran', async () => {
       const system = await start({ watch: '1h' });
       await system.addDead('a');
-      await startAcceptingService(system.channel, 'billing');
+      await startSlowService(system.channel, 'billing');
       await system.redrive('');
       await system.untilTotalDelivered(1);
       await system.consumer.stop();
       await system.channel.deleteQueue('billing.dlq');
       await system.channel.assertQueue('billing.dlq');
       await system.pool.query(`
-        update ingestion.watermarks set up_at = up_at - interval '4 s';
+        update ingestion.queues set up_at = up_at - interval '4 s';
         update ingestion.letter_sends set started_at = started_at - interval '4 s'`);
       const consumer = await startConsumer(system.config, { env: system.env, logger: silent });
       onTestFinished(() => consumer.stop());
@@ -366,25 +311,13 @@ for (const { title, broker } of eachBroker()) {
       expect(await system.valueOf(`select ended_at - delivered_at >= '6 s' from ingestion.letter_sends`)).toBe(true);
     });
 
-    test('is taken over from release 1.7.0, whose letter is not sent again', async () => {
-      const system = await start({ watch: '1h' });
-      await system.addDead('a');
-      await system.redrive('');
-      await system.take('billing');
-      await eventually(async () => expect(await system.valueOf('select attempt from ingestion.messages')).toBe(1));
-      await system.pool.query('delete from ingestion.letter_sends');
-      await system.post(`/v0/messages/${String((await system.letters(''))[0]?.message_id)}/run`, {});
-      await system.untilLetters('', [{ state: 'stored', send: 'not_seen_again' }]);
-      expect(await system.channel.get('billing')).toBe(false);
-    });
-
     test('gives up after a day without evidence', async () => {
       const system = await start({ watch: '0s' });
       await system.addDead('a');
       await system.strandLetter(0);
-      await eventually(async () => expect(await system.valueOf('select attempt from ingestion.messages')).toBe(1));
-      await system.pool.query(`update ingestion.letter_sends set sent_at = now() - interval '25 h', attempt = -5`);
-      await system.post(`/v0/messages/${String((await system.letters(''))[0]?.message_id)}/run`, {});
+      await system.pool.query(
+        `update ingestion.letter_sends set started_at = now() - interval '25 h', sent_at = now() - interval '25 h'`,
+      );
       await system.untilLetters('', [{ state: 'dead', error_message: REJECTED, why: containing('within a day') }]);
     });
   });

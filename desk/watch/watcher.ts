@@ -16,7 +16,9 @@ import type { Tallies } from '../../rabbitmq/foreign/tally.ts';
 import { reportNotSeenAgain } from '../events.ts';
 import { mayHaveExpired } from '../send/timing.ts';
 import { createCounting } from './counting.ts';
-import { followDeadLetterQueue, type Round } from './dead-letter-queue.ts';
+import { followDeadLetterQueue, type Reading, type Round } from './dead-letter-queue.ts';
+import { FAIR_CHANCE, overdueAt, overdueSends, patientUntil } from './exposure.ts';
+import { createFinishedRecorder } from './finished.ts';
 import { deliveredUntil, finishedUntil, observe, type ServiceProgress, UNOBSERVED } from './service.ts';
 import { createGiveUp } from './unknown.ts';
 import { waitsOf } from './waits.ts';
@@ -31,6 +33,8 @@ const BUSY_SURVEY = 2_000;
 const FIRST_SURVEY = 10_000;
 /** A watch is about to end if it has fewer than this many milliseconds left. */
 const SOON = 10_000;
+/** How often we count a queue that has delivered all our letters, in milliseconds. These counts only serve to see it idle. */
+const IDLE_CHECK = 3_000;
 
 export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContext): Task {
   const { kind, queue: own } = read;
@@ -41,9 +45,13 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
   const management = managementOfQueue(own, rabbitmq);
   const counting = createCounting(read, rabbitmq, pool);
   const giveUp = createGiveUp(kind, context);
+  const recordFinished = createFinishedRecorder(pool);
   const reader = { id: randomUUID(), progress: NO_PROGRESS, reportedAt: -Infinity };
   let deadLetterQueues = new Map<string, ReturnType<typeof followDeadLetterQueue>>();
   let services = new Map<string, ServiceProgress>();
+  /** For each watch, the earliest time at which this process may give up on its overdue sends. */
+  let givesUpFrom = new Map<string, number>();
+  let lastRoundAt = -Infinity;
   /** The operations for which this process has noted a wait, each with its queue. */
   let noted = new Map<string, string>();
 
@@ -64,7 +72,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     const isFirst = services.size + deadLetterQueues.size === 0;
     await inTime(reading, isFirst ? FIRST_SURVEY : 0);
     const { survey, error } = surveyor.last();
-    return error === undefined ? survey : undefined;
+    return { survey: error === undefined ? survey : undefined, lastSurvey: survey };
   }
 
   async function surveySince(since: number) {
@@ -81,6 +89,8 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
       found && {
         at: timeOf(survey.takenAt),
         isEmpty: found.ready + found.unacknowledged === 0,
+        reductions: found.reductions,
+        showsEachReport: found.reductions !== undefined && !counting.isRefused(queue),
         totals: survey.seesPollers
           ? { delivered: found.delivered + found.fetched - (found.redelivered ?? 0), finished: found.finished }
           : undefined,
@@ -128,6 +138,22 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     return Math.max(...changed);
   }
 
+  /** Call this after the round has acted on its evidence. */
+  async function endOverdue(watches: readonly OpenWatch[], now: number): Promise<void> {
+    const before = now - lastRoundAt < FAIR_CHANCE ? givesUpFrom : undefined;
+    [givesUpFrom, lastRoundAt] = [new Map(), now];
+    for (const watch of watches) {
+      const from = before?.get(watch.ids.join()) ?? patientUntil(watch, duration, now);
+      givesUpFrom.set(watch.ids.join(), from);
+      if (now >= Math.max(from, overdueAt(watch, duration)))
+        await giveUp(
+          watch,
+          overdueSends(duration, now),
+          'we could not find out within a day whether it has failed again',
+        );
+    }
+  }
+
   async function noteWaits(watches: readonly OpenWatch[], round?: Round): Promise<void> {
     const waiting = new Map<string, string>();
     for (const watch of watches) {
@@ -143,17 +169,19 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     noted = waiting;
   }
 
-  /** Resolves with the watermark of each dead-letter queue. */
+  /** Resolves with how far we have read each dead-letter queue. */
   async function followDeadLetterQueues(names: readonly string[], watches: readonly OpenWatch[], round: Round) {
     const stored = await readWatermarks(pool, namesOf(kind), names);
     const follow = (name: string) =>
       deadLetterQueues.get(name) ?? followDeadLetterQueue(pool, read, name, tallies.of(name));
     deadLetterQueues = new Map(names.map((name) => [name, follow(name)]));
-    const watermarks = new Map<string | undefined, number>([[undefined, round.now]]);
+    const readings = new Map<string | undefined, Reading>([
+      [undefined, { readUntil: round.now, endsUntil: round.now }],
+    ]);
     for (const [name, update] of deadLetterQueues) {
       const dependent = watches.filter(({ deadLetterQueue }) => deadLetterQueue === name);
       const queues = dependent.map(({ queue }) => queue);
-      const watermark = await update(
+      const reading = await update(
         stored.get(name) ?? NO_WATERMARK,
         queues,
         round,
@@ -161,15 +189,16 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
           for (const watch of dependent) if (watch.queue === (queue ?? watch.queue)) await giveUp(watch, exposure, why);
         },
       );
-      watermarks.set(name, watermark);
+      readings.set(name, reading);
     }
-    return watermarks;
+    return readings;
   }
 
   async function rest(now: number): Promise<void> {
     counting.rest();
     deadLetterQueues.clear();
     services.clear();
+    givesUpFrom.clear();
     await noteWaits([]);
     if (performance.now() - reader.reportedAt > READER_TIMEOUT / 3) await report(now);
   }
@@ -179,28 +208,36 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     const offset = now - performance.now();
     if (watches.length === 0) return rest(now).then(() => ({ nextIn: IDLE_INTERVAL }));
 
-    const othersStoredUntil = await report(now);
-    const survey = await currentSurvey(watches, now);
     const names = [...new Set(watches.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []))];
-    const queues = [
-      ...new Set(watches.flatMap(({ queue, queued, delivered }) => ((queued ?? delivered) ? queue : []))),
-    ];
-    const counts = await counting.count([...new Set([...names, ...queues])], survey);
+    counting.follow(names);
+    const othersStoredUntil = await report(now);
+    const { survey, lastSurvey } = await currentSurvey(watches, now);
+    const isDue = ({ queue, queued, delivered }: OpenWatch) =>
+      queued ?? delivered ?? (survey?.hasStatistics && now - (services.get(queue)?.last?.at ?? 0) > IDLE_CHECK);
+    const due = watches.filter(isDue).map(({ queue }) => queue);
+    const counts = await counting.count([...new Set([...names, ...due])], survey);
     let uptimes: ReturnType<typeof readUptimes> | undefined;
     const round: Round = {
-      ...{ now, survey, counts, othersStoredUntil },
+      now,
+      survey,
+      lastSurvey,
+      counts,
+      othersStoredUntil,
       timeOf: (at) => at + offset,
-      lastMissingAt: counting.lastMissingAt,
+      presenceOf: counting.presenceOf,
       readUptimes: () => (uptimes ??= readUptimes(management)),
-      surveyAfter: (time) => surveySince(Math.min(time, now) - offset),
+      surveyAfter: (time) => surveySince(Math.min(time - offset, performance.now())),
     };
 
-    const watermarks = await followDeadLetterQueues(names, watches, round);
+    const readings = await followDeadLetterQueues(names, watches, round);
+    const queues = [...new Set(watches.map(({ queue }) => queue))];
     services = new Map(queues.map((queue) => [queue, observeService(queue, round)]));
+    await recordFinished(watches, services, readings, round);
     let hasMore = false;
     for (const watch of watches)
-      if ((await advanceSends(watch, watermarks.get(watch.deadLetterQueue) ?? -Infinity, round)) >= AT_ONCE)
+      if ((await advanceSends(watch, readings.get(watch.deadLetterQueue)?.endsUntil ?? -Infinity, round)) >= AT_ONCE)
         hasMore = true;
+    if (!hasMore) await endOverdue(watches, now);
     await noteWaits(watches, round);
     return hasMore ? { nextIn: 0 } : undefined;
   }

@@ -22,6 +22,10 @@ create table ingestion.queues (
   -- RabbitMQ's running totals of its deliveries to consumers and to pollers, as we last saw them. They start again if the queue is replaced.
   delivered          bigint,
   fetched            bigint,
+  -- A consumer has seen the broker of this dead-letter queue shut down in an orderly way, and could not reach it until this time.
+  stopped_until      timestamptz,
+  -- The service of this queue has finished with the letters that we had sent by this time, and we have stored those that it has rejected.
+  finished_until     timestamptz,
   -- Set while a hazard or an outage keeps the sender from retrying the letters of this queue.
   retries_wait_for   text,
   retries_wait_since timestamptz,
