@@ -8,10 +8,17 @@ import { createRandom, seedFor } from '../../test/faults/random.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';
 import { createVhost, eachBroker, messagesIn, type RunningBroker } from '../../test/harness/vhosts.ts';
-import { deletedQueues, harmAtBystander, harmAtService, harmWhileUnhealthy } from './topology-checker.fixture.ts';
+import {
+  deletedQueues,
+  harmAtBystander,
+  harmAtService,
+  harmWhileUnhealthy,
+  needlessUnknowns,
+} from './topology-checker.fixture.ts';
 import { declareTeam, type Declaring } from './topology-declarations.fixture.ts';
 import { type Desk, openDesk } from './topology-desk.fixture.ts';
 import { playIncidents } from './topology-incidents.fixture.ts';
+import { drawOutages, playOutages, slowDown } from './topology-network.fixture.ts';
 import { drawTeams, isRetried, missingClasses, staysDead, type TeamPlan } from './topology-plan.fixture.ts';
 import { type Service, startService } from './topology-service.fixture.ts';
 import { expectNoHarm, forAll, type World } from './topology-world.fixture.ts';
@@ -39,7 +46,7 @@ async function createWorld(broker: RunningBroker, teams: TeamPlan[]): Promise<Wo
   return { url: vhost.url, declaring, teams, services, desk: await openDesk(broker, vhost.url, teams, closers) };
 }
 
-/** One third of the letters dies before the consumer starts, one while it reads, and one while it is stopped. */
+/** One third of the letters dies before the consumers start, one while they read, and one while they are stopped. */
 const thirdOf = ({ letters }: Service, third: number) => letters.filter((_, n) => n % 3 === third);
 
 async function previewImports({ url, teams, services, desk }: World): Promise<void> {
@@ -59,17 +66,17 @@ async function previewImports({ url, teams, services, desk }: World): Promise<vo
 }
 
 async function readLetters({ url, teams, services, desk }: World): Promise<void> {
-  await Promise.all([desk.startConsumer(), forAll(services, (service) => service.failAt(thirdOf(service, 1)))]);
+  await Promise.all([desk.startConsumers(), forAll(services, (service) => service.failAt(thirdOf(service, 1)))]);
   await eventually(async () => {
     const kinds = new Set((await desk.letters()).map(({ kind }) => kind));
     expect(teams.map((team) => team.deadLetterQueue.name).filter((name) => !kinds.has(name))).toEqual([]);
   });
-  await desk.stopConsumer();
+  await desk.stopConsumers();
   expectNoHarm(await deletedQueues(url, teams));
   await forAll(services, (service) => service.failAt(thirdOf(service, 2)));
   const retried = services.filter(({ team, plan }) => isRetried(team, plan) && plan.health !== 'healthy');
   await forAll(retried, (service) => service.fallIll());
-  await desk.startConsumer();
+  await desk.startConsumers();
   await forAll(retried, (service) => retryWhileUnhealthy(desk, service));
   await forAll(services, ({ plan, team, letters, flaky, finished }) =>
     eventually(async () => {
@@ -156,26 +163,33 @@ for (const { title, broker } of eachBroker())
       async () => {
         if (!broker) return;
         const teams = drawTeams(createRandom(seedFor(SEED, `round ${round}`)));
+        const outages = drawOutages(createRandom(seedFor(SEED, `outages of round ${round}`)));
         onTestFailed(
-          () => void process.stderr.write(`The plan was:\n${teams.map((team) => JSON.stringify(team)).join('\n')}\n`),
+          () =>
+            void process.stderr.write(
+              `The plan was:\n${[...teams, outages].map((part) => JSON.stringify(part)).join('\n')}\n`,
+            ),
         );
         expect(missingClasses(teams)).toEqual([]);
         const world = await createWorld(broker, teams);
         const { url, services, desk } = world;
 
         await previewImports(world);
+        const speedUp = slowDown(desk, createRandom(seedFor(SEED, `delays of round ${round}`)));
         await readLetters(world);
         await forAll(services, (service) => service.prepareForRedrive());
         await forAll(services, (service) => redrive(world, service));
         // The letters that wait also outlast a restart.
-        await desk.stopConsumer();
-        await desk.startConsumer();
+        await desk.restartConsumers();
         await forAll(services, (service) => recover(world, service));
+        speedUp();
+        await playOutages(world, outages);
         await playIncidents(world);
-        await desk.stopConsumer();
+        await desk.stopConsumers();
 
         expectNoHarm([
           await deletedQueues(url, teams),
+          needlessUnknowns(services, await desk.everUnknown()),
           ...(await forAll(services, async (service) => harmAtService(service, await desk.letters(service.plan.name)))),
           ...(await forAll(services, (service) => harmAtBystander(url, service))),
         ]);

@@ -4,7 +4,7 @@ import { drain, withChannel } from '../../test/harness/vhosts.ts';
 import { bystanderOf, queuesOf } from './topology-declarations.fixture.ts';
 import type { Letter } from './topology-desk.fixture.ts';
 import { attemptsAt, staysDead, type TeamPlan } from './topology-plan.fixture.ts';
-import type { Service } from './topology-service.fixture.ts';
+import { lateLettersOf, type Service } from './topology-service.fixture.ts';
 
 export const without = (ids: readonly string[], others: readonly string[]) => ids.filter((id) => !others.includes(id));
 export const report = (what: string, ids: readonly string[]) => (ids.length > 0 ? [`${what}: ${listOf(ids)}`] : []);
@@ -48,6 +48,17 @@ export const storedDespiteFailure = (rejected: readonly string[], everStored: re
     'stored, although its service had rejected it during its watch',
     rejected.filter((id) => everStored.includes(id)),
   );
+
+/**
+ * Only the late letters of the last phase may have an unknown fate, and only for one of two reasons. Either their dead-letter queue was
+ * deleted, or both consumers were stopped, and no management API shows what has happened meanwhile.
+ */
+export function needlessUnknowns(services: readonly Service[], unknown: readonly Record<'id' | 'why', string>[]) {
+  const excused = services
+    .filter(({ team }) => team.incident === 'outage' || !team.hasManagement)
+    .flatMap(lateLettersOf);
+  return unknown.flatMap(({ id, why }) => (excused.includes(id) ? [] : `the fate of ${id} was unknown: ${why}`));
+}
 
 /** Each letter gets all its attempts, and one more delivery for each redrive. */
 function wrongCounts({ plan, team, letters, flaky, relapsing, timesEnded }: Service): string[] {

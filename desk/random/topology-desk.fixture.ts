@@ -1,15 +1,14 @@
-// Our side of `topologies.broker.test.ts`: a config for a plan, its consumer and web process, and what an operator does with them.
+// Our side of `topologies.broker.test.ts`: a config for a plan, its two consumers and its web process, and what an operator does with them.
 import { randomUUID } from 'node:crypto';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
 import { readOperation } from '../../db/destination/dead-letters/operations.ts';
 import { createWebPool } from '../../db/destination/pool.ts';
-import { readHeldGroups } from '../../db/destination/scheduler/held.ts';
 import { deadLettersOf, defineConfig, previewImport, startConsumer, startWeb } from '../../index.ts';
-import { RETRY_GROUP } from '../../messages/placement.ts';
 import type { createClosers } from '../../runtime/lifecycle.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { callManagement } from '../../test/harness/management.ts';
 import { OPEN_DESK, OPERATOR, PASSWORD } from '../../test/harness/secret.ts';
+import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
 import type { RunningBroker } from '../../test/harness/vhosts.ts';
 import { delayQueueOf, type TeamPlan } from './topology-plan.fixture.ts';
 import { ERROR_HEADER, PARKED_BY } from './topology-service.fixture.ts';
@@ -26,6 +25,8 @@ export interface Letter {
   send: string | null;
   /** Why that send has failed, or why its fate is unknown. */
   why: string | null;
+  /** How often that send was published again, because a lost connection had hidden its confirmation. */
+  repeats: number | null;
 }
 
 interface DryRun {
@@ -41,17 +42,24 @@ const TRIGGERS = `
   create function public.note_stored() returns trigger language plpgsql as $$
     begin insert into public.ever_stored values (new.title); return null; end $$;
   create trigger note_stored after update on ingestion.messages for each row when (new.state = 'stored') execute function public.note_stored();
+  create table public.ever_unknown (message_id uuid, why text);
+  create function public.note_unknown() returns trigger language plpgsql as $$
+    begin insert into public.ever_unknown values (new.message_id, new.why); return null; end $$;
+  create trigger note_unknown after update on ingestion.letter_sends for each row when (new.state = 'unknown') execute function public.note_unknown();
   create function public.block() returns trigger language plpgsql as $$
     begin perform pg_advisory_xact_lock_shared(1); return new; end $$;
   create trigger block before insert on ingestion.messages for each row when (new.title like '%${FILLER}%') execute function public.block()`;
 
 const ID = `substring(title from '\\S+$') as id`;
 const LETTERS = `
-  select ${ID}, message_id as "messageId", m.kind, m.state, m.cycle, error_message as error, s.state as send, s.why
+  select ${ID}, message_id as "messageId", m.kind, m.state, m.cycle, error_message as error, s.state as send, s.why, s.repeats
     from ingestion.messages m left join lateral (
-      select state, why from ingestion.letter_sends where (message_id, cycle) = (m.message_id, m.cycle) order by started_at desc limit 1) s on true
+      select state, why, repeats from ingestion.letter_sends where (message_id, cycle) = (m.message_id, m.cycle) order by started_at desc limit 1) s on true
    order by 1`;
 
+const OF_DEAD_LETTER_QUEUE = `s.state = 'watching' and q.id = s.dead_letter_queue and q.name = $1`;
+
+export type Instance = Desk['instances'][number];
 export type Desk = Awaited<ReturnType<typeof openDesk>>;
 
 export async function openDesk(
@@ -78,7 +86,7 @@ export async function openDesk(
     read: '.*',
   });
 
-  const kindsWith = (watch: string) =>
+  const kindsWith = (watch: string, untaggedUrl = untagged.href) =>
     teams.flatMap(({ deadLetterQueue, hasManagement, returnTo, attempts, services }) => [
       deadLettersOf(deadLetterQueue.name, {
         watch,
@@ -88,7 +96,7 @@ export async function openDesk(
             ? (services[0]?.name ?? '')
             : ({ headers }) => headers?.[PARKED_BY] as string | undefined,
         ...(attempts && { retries: { attempts, delays: ['20ms'] } }),
-        ...(!hasManagement && { url: untagged.href }),
+        ...(!hasManagement && { url: untaggedUrl }),
       }),
       ...services.filter((one) => one.isDelayQueueRead).map((one) => deadLettersOf(delayQueueOf(one))),
     ]);
@@ -101,12 +109,35 @@ export async function openDesk(
     ...OPEN_DESK,
     WEB_HTTP_PORT: '0',
   };
-  let consumer: Awaited<ReturnType<typeof startConsumer>> | undefined;
-  const stopConsumer = async () => {
-    await consumer?.stop();
-    consumer = undefined;
-  };
-  closers.push('consumer', stopConsumer);
+
+  /** Each consumer reaches the two servers through its own proxies. */
+  async function createInstance() {
+    const proxyTo = async (target: string) => {
+      const proxy = await startTcpProxy(Number(new URL(target).port));
+      closers.push('proxy', () => proxy.close());
+      return proxy;
+    };
+    const proxies = { broker: await proxyTo(url), database: await proxyTo(database.url) };
+    const databaseUrl = through(proxies.database, database.url);
+    const ownEnv = {
+      ...env,
+      RABBITMQ_URL: through(proxies.broker, url),
+      DESTINATION_DATABASE_URL: databaseUrl,
+      ATTEMPT_LOG_URL: databaseUrl,
+    };
+    let consumer: Awaited<ReturnType<typeof startConsumer>> | undefined;
+    async function stop(): Promise<void> {
+      await consumer?.stop();
+      consumer = undefined;
+    }
+    closers.push('consumer', stop);
+    async function start(watch = '0s'): Promise<void> {
+      const kinds = kindsWith(watch, through(proxies.broker, untagged.href));
+      consumer = await startConsumer(defineConfig({ kinds }), { env: ownEnv, logger: silent });
+    }
+    return { proxies, start, stop };
+  }
+  const instances = [await createInstance(), await createInstance()] as const;
   const web = await startWeb(config, { env, logger: silent });
   closers.push('web', () => web.stop());
 
@@ -125,9 +156,12 @@ export async function openDesk(
     );
 
   return {
-    stopConsumer,
-    async startConsumer(watch = '0s'): Promise<void> {
-      consumer = await startConsumer(defineConfig({ kinds: kindsWith(watch) }), { env, logger: silent });
+    instances,
+    startConsumers: (watch?: string) => Promise.all(instances.map(({ start }) => start(watch))),
+    stopConsumers: () => Promise.all(instances.map(({ stop }) => stop())),
+    /** Restarts one consumer after the other, as a deployment does. */
+    async restartConsumers(watch?: string): Promise<void> {
+      for (const { start, stop } of instances) await stop().then(() => start(watch));
     },
     previewImport: (queue: string) => previewImport(env, config, { queue, kind: queue, as: 'dead' }),
     /** Lists the letters of one service, or of all. */
@@ -136,6 +170,11 @@ export async function openDesk(
     },
     everStored: async () =>
       (await pool.query<{ id: string }>(`select ${ID} from public.ever_stored`)).rows.map(({ id }) => id),
+    /** Lists the letters whose fate has been unknown at any time. */
+    async everUnknown() {
+      const text = `select ${ID}, why from public.ever_unknown join ingestion.messages using (message_id)`;
+      return (await pool.query<Record<'id' | 'why', string>>(text)).rows;
+    },
     /** Resolves with a function that lets the readers continue. */
     async blockReaders() {
       const client = await pool.connect();
@@ -147,17 +186,19 @@ export async function openDesk(
     },
     /** Lets the `watch` time of the letters from this dead-letter queue run out now. */
     async endWatchTime(queue: string): Promise<void> {
-      const text = `update ingestion.letter_sends set watch_until = now() where state = 'watching' and dead_letter_queue = $1`;
+      const text = `update ingestion.letter_sends s set watch_until = now() from ingestion.queues q where ${OF_DEAD_LETTER_QUEUE}`;
       await pool.query(text, [queue]);
     },
     /** Whether the watcher has had a second to end each watch that is still open. */
     async hasWatchedPastEnd(queue: string): Promise<boolean> {
-      const text = `select from ingestion.letter_sends s join ingestion.watermarks w on (w.kind, w.queue) = (s.kind, s.dead_letter_queue)
-                     where s.state = 'watching' and w.queue = $1 and w.up_at < s.watch_until + interval '1 s'`;
+      const text = `select from ingestion.letter_sends s, ingestion.queues q
+                     where ${OF_DEAD_LETTER_QUEUE} and (q.up_at < s.watch_until + interval '1 s') is not false`;
       return (await pool.query(text, [queue])).rowCount === 0;
     },
-    holdsRetriesFor: async (queue: string) =>
-      (await readHeldGroups(pool, 100, undefined)).some(({ group }) => group === RETRY_GROUP + queue),
+    async holdsRetriesFor(queue: string): Promise<boolean> {
+      const text = 'select from ingestion.queues where name = $1 and retries_wait_for is not null';
+      return (await pool.query(text, [queue])).rows.length > 0;
+    },
     previewRedrive: (letters: readonly Letter[]) => requestRedrive<DryRun>(letters, { dry_run: true }),
     /** Resolves with the ID of the operation. */
     redrive: async (letters: readonly Letter[]) => (await requestRedrive<{ id: string }>(letters, {})).id,

@@ -6,14 +6,11 @@ import { storedDespiteFailure } from './topology-checker.fixture.ts';
 import { declareDeadLetterQueue } from './topology-declarations.fixture.ts';
 import { FILLER, type Letter } from './topology-desk.fixture.ts';
 import { attemptsAt, backlogOf, staysDead, type TeamPlan } from './topology-plan.fixture.ts';
-import type { Service } from './topology-service.fixture.ts';
+import { lateLettersOf } from './topology-service.fixture.ts';
 import { expectNoHarm, forAll, type World } from './topology-world.fixture.ts';
 
 /** This time never runs out by itself, so the test decides what happens during a watch, however busy the machine is. */
 const WATCH = '1h';
-
-/** A stalled service holds one of these letters, and the other usually waits in its queue. */
-const lateLettersOf = ({ plan }: Service) => [`${plan.name}:late-0`, `${plan.name}:late-1`];
 
 function incidentOf({ url, declaring, desk, services: all }: World, team: TeamPlan) {
   const { name } = team.deadLetterQueue;
@@ -99,13 +96,12 @@ export async function playIncidents(world: World): Promise<void> {
   const outages = teams.filter(({ incident }) => incident === 'outage').map((team) => incidentOf(world, team));
   const all = [...backlogs, ...outages];
 
-  await desk.stopConsumer();
-  await desk.startConsumer(WATCH);
+  await desk.restartConsumers(WATCH);
   await forAll(all, (one) => one.sendToStalledServices());
-  await desk.stopConsumer();
+  await desk.stopConsumers();
   await forAll(backlogs, (one) => one.rejectBehindBacklog());
   const unblock = await desk.blockReaders();
-  await desk.startConsumer(WATCH);
+  await desk.startConsumers(WATCH);
   await forAll(backlogs, (one) => one.outlastWatch()).finally(unblock);
   await forAll(outages, (one) => one.rejectDuringOutage());
   await forAll(all, (one) => one.redriveAfterFix());

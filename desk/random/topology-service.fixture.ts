@@ -20,6 +20,9 @@ const SLOW_PACE = 5;
 
 export type Service = Awaited<ReturnType<typeof startService>>;
 
+/** These letters fail in the last phase. A stalled service holds one of them, and the other usually waits in its queue. */
+export const lateLettersOf = ({ plan }: Service) => [`${plan.name}:late-0`, `${plan.name}:late-1`];
+
 export async function startService(connection: ChannelModel, team: TeamPlan, plan: ServicePlan) {
   const { name, failure, health } = plan;
   const channel = await connection.createConfirmChannel();
