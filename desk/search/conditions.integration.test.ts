@@ -11,7 +11,7 @@ import { matcherOf, readWhere, TESTS, type Where, writeWhere } from '../../messa
 import { parseAsWritten } from '../../messages/json.ts';
 import { postgresUrl } from '../../test/harness/context.ts';
 import { queryOnce } from '../../test/harness/databases.ts';
-import { linesOf } from '../fields/lines.ts';
+import { type Lines, linesOf } from '../fields/lines.ts';
 import { conditionOnLines, wordsInLines } from './conditions.ts';
 
 const name = `latin_${randomUUID().replaceAll('-', '')}`;
@@ -24,8 +24,7 @@ afterAll(async () => {
 });
 
 /** Resolves with the result of an SQL condition for each letter. Unknown is undefined. */
-async function evaluate(condition: string, views: readonly View[]): Promise<(boolean | undefined)[]> {
-  const stored = views.map(linesOf);
+async function evaluate(condition: string, stored: readonly Lines[]): Promise<(boolean | undefined)[]> {
   const rows = await rowsOf<{ result: boolean | null }>(
     pool,
     `select ${condition} as result from unnest($1::text[], $2::boolean[]) with ordinality as f (lines, has_paths, n) order by n`,
@@ -96,12 +95,13 @@ const where: fc.Arbitrary<Where> = fc.oneof(
 test('a condition is true, false or unknown in SQL exactly if it is so in JavaScript', async () => {
   const views = viewsWith(json);
   const fields = views.map((view) => fieldsIn(view));
+  const stored = views.map(linesOf);
   const seen = new Set<string>();
   await fc.assert(
     fc.asyncProperty(where, async (condition) => {
       const expected = fields.map(matcherOf([condition]));
       for (const result of expected) seen.add(`${condition.operator} ${result}`);
-      expect(await evaluate(conditionOnLines(condition), views), writeWhere(condition)).toEqual(expected);
+      expect(await evaluate(conditionOnLines(condition), stored), writeWhere(condition)).toEqual(expected);
     }),
     { numRuns: 400 },
   );
@@ -120,12 +120,14 @@ test('a search finds the same letters in SQL as in JavaScript', async () => {
     words: fc.array(word, { minLength: 1, maxLength: 2 }),
     isExact: fc.boolean(),
   });
+  const stored = views.map(linesOf);
+  const texts = views.map((view) => searchedTextsOf(view).join('\n'));
   let found = 0;
   await fc.assert(
     fc.asyncProperty(wanted, async (search) => {
-      const expected = views.map((view) => hasWords(searchedTextsOf(view).join('\n'), search));
+      const expected = texts.map((one) => hasWords(one, search));
       if (expected.includes(true)) found += 1;
-      expect(await evaluate(wordsInLines(search), views)).toEqual(expected);
+      expect(await evaluate(wordsInLines(search), stored)).toEqual(expected);
     }),
     { numRuns: 300 },
   );
@@ -135,12 +137,12 @@ test('a search finds the same letters in SQL as in JavaScript', async () => {
 test('a search finds a number as it was written', async () => {
   const body = { format: 'json', json: parseAsWritten('{"data":[149.90]}') as { data: unknown }, bytes: 0 } as const;
   const view = { properties: {}, headers: {}, body, hide: [] };
-  expect(await evaluate(wordsInLines({ words: ['149.90'], isExact: true }), [view])).toEqual([true]);
+  expect(await evaluate(wordsInLines({ words: ['149.90'], isExact: true }), [linesOf(view)])).toEqual([true]);
 });
 
 test("a condition sees RabbitMQ's record of a death, which a search leaves out", async () => {
   const headers = { 'x-death': [{ reason: 'expired', count: 2 }] };
   const view: View = { properties: {}, headers, body: { format: 'binary', bytes: 0 }, hide: [] };
-  expect(await evaluate(conditionOnLines(readWhere('header.x-death.reason=expired')), [view])).toEqual([true]);
-  expect(await evaluate(wordsInLines({ words: ['expired'] }), [view])).toEqual([false]);
+  expect(await evaluate(conditionOnLines(readWhere('header.x-death.reason=expired')), [linesOf(view)])).toEqual([true]);
+  expect(await evaluate(wordsInLines({ words: ['expired'] }), [linesOf(view)])).toEqual([false]);
 });

@@ -186,6 +186,6 @@ describe('an explanation', () => {
     const { add, pool } = await setUp();
     for (let n = 0; n < 3; n += 1) await add({ body: ADA }, PLAIN);
     const found = await explainLetters({}, false, { pool, kinds: kindsOf(HIDING), signal });
-    expect(found.frequent).toEqual([frequent('body.currency', 'CHF', 3)]);
+    expect(found.frequent).toEqual([frequent('key', 'billing.dlq', 3), frequent('body.currency', 'CHF', 3)]);
   });
 });

@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { insertContent } from '../../../desk/store/rows.fixture.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { installedBroker } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';
 import { registerCommands } from './commands.ts';
 import { DryRunAnswer } from './dry-run.ts';
-import { createDeskWithLetters, insertLetters, kinds, openGuard, serve } from './letters.fixture.ts';
+import { bodyOf, createDeskWithLetters, insertLetters, kinds, openGuard, serve } from './letters.fixture.ts';
 import { Operation, registerOperations } from './operations.ts';
 
 async function setUp() {
@@ -36,6 +37,13 @@ async function setUp() {
   return {
     desk,
     run,
+    /** A message that has died in a queue is another program's letter, whose content is in a table of its own. */
+    addContent: (id: string) =>
+      insertContent(
+        desk.pool,
+        { kind: 'order', queue: 'billing' },
+        new Map([[id, Buffer.from(JSON.stringify(bodyOf(id)))]]),
+      ),
     dryRun: (act: string, selection: object) => ask(DryRunAnswer, 200, ...request(act, selection, { dry_run: true })),
     refusal: (status: number, act: string, selection: object) => ask(ErrorAnswer, status, ...request(act, selection)),
   };
@@ -127,6 +135,7 @@ describe('a letter of unknown fate', () => {
     const [unknown = '', other] = await system.desk.addLetters(2);
     await system.run('redrive', { message_ids: [unknown] });
     await system.desk.failSends([unknown], 'unknown', 'its dead-letter queue was down');
+    await system.addContent(unknown);
     return { ...system, unknown, other };
   }
 
@@ -155,8 +164,9 @@ describe('a letter of unknown fate', () => {
 });
 
 test('an operation records its filter beside a search, but not the values that were searched for', async () => {
-  const { desk, run } = await setUp();
-  await desk.addLetters(1);
+  const { desk, run, addContent } = await setUp();
+  const [id = ''] = await desk.addLetters(1);
+  await addContent(id);
   await desk.query(`update messages set died_in = 'billing', died_of = 'rejected'`);
   const { filter } = await run('discard', { filter: { queue: 'billing', q: 'thing', ...BY_FIELD.filter } });
   expect(filter).toEqual({ queue: 'billing', q: '…', where: ['body.order.price …'] });
