@@ -1,12 +1,13 @@
 // The sends that are `due` or `sending` are the sender's work queue. This file adds an operation's sends to it, claims them, and records
 // the broker's answers.
+import { IS_UNSENT, NO_OPERATION, OPERATION } from '../../db/destination/dead-letters/letters-sql.ts';
 import { bulkOf, type Columns } from '../../db/bulk.ts';
 import { byMessageId, ID } from '../../db/destination/messages/change.ts';
 import { type Database, hasRow, rowsOf } from '../../db/pool.ts';
 import type { Route, StoredLetter } from '../letter.ts';
 import { BATCH, LETTER_BYTES, LETTER_COLUMNS, letterOfRow, type LetterRow } from './letters.ts';
 import { decodeQueue } from './queues.ts';
-import { HAS_KEY, IS_UNSENT, KEY, NO_OPERATION, OPERATION, type SendKey } from './sends.ts';
+import { HAS_KEY, KEY, type SendKey } from './sends.ts';
 
 /** `queue` is the ID of the queue that the operation has chosen, if any. */
 export type Request = Pick<SendKey, 'messageId' | 'cycle'> & { queue: number | undefined };

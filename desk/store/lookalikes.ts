@@ -1,12 +1,12 @@
 // Finds the letters that a delivery may repeat, by their IDs and their hashes. Only a letter whose cycle is above 0 has been sent, or is
 // about to be.
 import { bulkOf } from '../../db/bulk.ts';
-import { IS_GIVEN_BACK } from '../../db/destination/dead-letters/letters-sql.ts';
+import { IS_GIVEN_BACK, IS_UNSENT } from '../../db/destination/dead-letters/letters-sql.ts';
 import { type Database, rowsOf } from '../../db/pool.ts';
 import type { MessageState } from '../../messages/message.ts';
 import type { LetterHashes, Route } from '../letter.ts';
 import { decodeQueue, encodeQueue, nameOfQueue } from './queues.ts';
-import { IS_OPEN, IS_UNSENT } from './sends.ts';
+import { IS_OPEN } from './sends.ts';
 
 /** An older rejection is not retried, so that a first start does not replay months. A send counts as recent for as long. In milliseconds. */
 export const RECENT = 3_600_000;

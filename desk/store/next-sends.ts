@@ -1,7 +1,7 @@
 // Finds the sends that could start now, so that `status` notices a sender that hangs.
+import { IS_UNSENT, NO_OPERATION, OPERATION } from '../../db/destination/dead-letters/letters-sql.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { RANK, readBacklogs } from './due-sends.ts';
-import { IS_UNSENT, NO_OPERATION, OPERATION } from './sends.ts';
 
 const NEXT_SENDS = `
   select b.kind, string_agg(concat_ws(' ', s.message_id, s.cycle), ' ' order by s.message_id)

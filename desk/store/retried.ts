@@ -1,8 +1,8 @@
 // Reads the recent retries to a queue, from which the brake and `status` judge its service.
+import { IS_UNSENT, NO_OPERATION, OPERATION } from '../../db/destination/dead-letters/letters-sql.ts';
 import { type Database, rowsOf } from '../../db/pool.ts';
 import { SINCE_RECENT } from './lookalikes.ts';
 import { decodeQueue } from './queues.ts';
-import { IS_UNSENT, NO_OPERATION, OPERATION } from './sends.ts';
 
 /** Counts the letters of a queue that were retried lately. `idleFor` is the time since the last retry, in milliseconds. */
 export type RetryCounts = Record<'sent' | 'failed' | 'survived' | 'idleFor', number>;

@@ -21,12 +21,6 @@ export const KEY: Columns<SendKey> = {
 };
 export const HAS_KEY = '(s.message_id, s.cycle, s.origin) = (i.message_id, i.cycle, i.origin)';
 
-/** These sends are the sender's work. Together with `OPERATION`, the condition uses the index `letter_sends_due`. */
-export const IS_UNSENT = `state in ('due', 'sending') and origin <> 'return'`;
-/** Retries have this as their `OPERATION`. */
-export const NO_OPERATION = '00000000-0000-0000-0000-000000000000';
-export const OPERATION = `coalesce(operation, '${NO_OPERATION}')`;
-
 /** These sends are the watcher's work. */
 export const IS_OPEN = `state in ('queued', 'delivered', 'watching')`;
 

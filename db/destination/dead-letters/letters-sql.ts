@@ -7,12 +7,11 @@ export const IS_GIVEN_BACK = `(m.state = 'discarded' and m.freed_at is not null)
 /** SQL condition on a discarded letter in `messages m`. We have discarded it ourselves, because its framework retries a copy. */
 export const IS_SET_ASIDE = `m.not_retried = 'framework_has_copy' and m.operation is null and m.freed_at is null and m.erased_cycle is null`;
 
-/** SQL condition on `letter_sends s`: the broker has yet to confirm this retry or redrive. */
-const IS_UNSENT = `s.state in ('due', 'sending') and s.origin <> 'return'`;
-
-/** Like `IS_UNSENT`, for the sends of one operation. The condition can use the index `letter_sends_due`. */
-export const isUnsentOf = (operation: string): string =>
-  `coalesce(s.operation, '00000000-0000-0000-0000-000000000000') = ${operation} and ${IS_UNSENT}`;
+/** These rows of `letter_sends` are the sender's work. Together with `OPERATION`, the condition uses the index `letter_sends_due`. */
+export const IS_UNSENT = `state in ('due', 'sending') and origin <> 'return'`;
+/** Retries have this as their `OPERATION`. */
+export const NO_OPERATION = '00000000-0000-0000-0000-000000000000';
+export const OPERATION = `coalesce(operation, '${NO_OPERATION}')`;
 
 /** SQL condition on a waiting message in `messages m`. A letter that we are watching keeps its due time, although nothing is due any more. */
 export const IS_WATCHED = `(m.died_in is not null and not exists (

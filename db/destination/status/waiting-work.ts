@@ -1,7 +1,7 @@
 // Finds the work that is due in the destination, and remembers since when work has not moved. All web processes share that memory, so they
 // agree, and a restart does not hide a standstill.
 import { type Pool, rowsOf } from '../../pool.ts';
-import { isUnsentOf } from '../dead-letters/letters-sql.ts';
+import { IS_UNSENT, OPERATION } from '../dead-letters/letters-sql.ts';
 import { CLAIMED_IDS } from '../messages/claims.ts';
 import { SUSPICIOUS_LOSSES } from '../messages/crashes.ts';
 import { TOTALS_NOW } from '../totals.ts';
@@ -66,7 +66,7 @@ const KINDS = `
 const OPERATIONS = `
   select id, concat_ws(' ', taken, after_message_id) as progress from ingestion.operations
    where finished_at is null and state = 'running' and (canary_step is null or canary_step > taken - canary_taken)
-     and not exists (select from ingestion.letter_sends s where ${isUnsentOf('operations.id')})`;
+     and not exists (select from ingestion.letter_sends where ${IS_UNSENT} and ${OPERATION} = operations.id)`;
 
 export async function readDueWork(pool: Pool): Promise<DueWork> {
   const [row] = await rowsOf<DueWork>(pool, {

@@ -4,7 +4,6 @@ import { expect } from 'vitest';
 import { silent } from '../../../apis/web/dead-letters/letters.fixture.ts';
 import { definitionOf } from '../../../cli/desk/config.ts';
 import { createWebPool } from '../../../db/destination/pool.ts';
-import { readWaitingRetries } from '../../../desk/store/retried.ts';
 import { defineConfig, startConsumer, startWeb } from '../../../index.ts';
 import { DESK_KIND } from '../../../messages/virtual-hosts.ts';
 import { closeQuietly } from '../../../rabbitmq/connection.ts';
@@ -139,6 +138,9 @@ export async function openDesk(nodes: Nodes, { type, on, connectsTo }: Layout, c
       await pool.query(`update ingestion.letter_sends set watch_until = now() where state = 'watching'`);
     },
     untilHeldBecause: (why: string) =>
-      eventually(async () => expect(JSON.stringify(await readWaitingRetries(pool))).toContain(why)),
+      eventually(async () => {
+        const { rows } = await pool.query('select retries_wait_for from ingestion.queues');
+        expect(JSON.stringify(rows)).toContain(why);
+      }),
   };
 }
