@@ -65,6 +65,17 @@ for (const { title, broker } of eachBroker()) {
       expect(Object.keys(system.deliveries[2]?.properties.headers ?? {})).toEqual(['x-ingestion-letter']);
     });
 
+    test('a letter is recognized after a redrive, although other rules have made its hashes', async () => {
+      const system = await start({ watch: '1h' }, 'reject');
+      system.channel.sendToQueue('billing', Buffer.from(PAYMENT), { messageId: 'a' });
+      await system.untilLetters('', [{ state: 'dead' }]);
+      await system.pool.query(
+        'update ingestion.letters set body_hash = gen_random_uuid(), id_hash = gen_random_uuid()',
+      );
+      await system.redrive('');
+      await system.untilLetters('', [{ state: 'dead', cycle: 1 }]);
+    });
+
     test('two services that park the same message with the same error each get a letter', async () => {
       const system = await systemFor(broker, {
         kinds: [deadLettersOf('billing.dlq')],
