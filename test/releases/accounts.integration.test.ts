@@ -110,16 +110,35 @@ describe.each(releasesWith('accounts-destination.sql'))('in a restored project o
     expect(await idsOf(`kind = 'push'`)).toHaveLength(2);
   });
 
-  test('a foreign dead letter returns to its queue with its bytes and properties', async () => {
-    const delivered: unknown[] = [];
-    await withChannel(accounts.vhost.url, async (channel) => {
-      await channel.consume('jobs', (delivery) => delivered.push(delivery), { noAck: true });
-      await redrive(`kind not in ('event', 'reminder')`);
-      await eventually(() => expect(delivered).toHaveLength(1));
+  describe('a foreign dead letter', () => {
+    const IS_LETTER = `kind = 'jobs.dlq'`;
+    const redriveTo = (answer: 'ack' | 'reject') =>
+      withChannel(accounts.vhost.url, async (channel) => {
+        const delivered: unknown[] = [];
+        await channel.consume('jobs', (delivery) => {
+          if (!delivery) return;
+          delivered.push(delivery);
+          if (answer === 'ack') channel.ack(delivery);
+          else channel.reject(delivery, false);
+        });
+        await redrive(IS_LETTER);
+        await eventually(() => expect(delivered).toHaveLength(1));
+        return delivered;
+      });
+
+    test('returns to its queue with its bytes and properties', async () => {
+      expect(await redriveTo('reject')).toMatchObject([
+        { content: Buffer.of(0, 255, 1), properties: { messageId: 'job 1', headers: { tenant: 'acme' } } },
+      ]);
     });
-    expect(delivered).toMatchObject([
-      { content: Buffer.of(0, 255, 1), properties: { messageId: 'job 1', headers: { tenant: 'acme' } } },
-    ]);
+
+    test('is recognized when it dies again, and can be redriven once more', async () => {
+      await eventually(async () =>
+        expect(await idsOf(`${IS_LETTER} and state = 'dead' and cycle = 1`)).toHaveLength(1),
+      );
+      expect(await idsOf(IS_LETTER)).toHaveLength(1);
+      await redriveTo('ack');
+    });
   });
 
   test('a token still works, and a revoked one does not', async () => {

@@ -100,7 +100,13 @@ export async function createFormerDesk(create = createDatabase) {
     };
     if (body) await insert('message_bodies', { ...id, body, progress });
     const hashes = { body_hash: idOfBytes(Buffer.from('{}')), death_hash: randomUUID() };
-    if (sent) await insert('sent_letters', { ...id, ...hashes, route: Buffer.from('{"queue":"billing"}'), ...sent });
+    if (sent)
+      await insert('sent_letters', {
+        ...id,
+        ...hashes,
+        route: Buffer.from('{"queue":"billing","routingKey":"invoice"}'),
+        ...sent,
+      });
     const place = { kind: KIND, queue: 'billing', dead_letter_queue: KIND };
     for (const send of sends)
       await insert('letter_sends', {

@@ -172,6 +172,12 @@ describe('a waiting letter', () => {
     expect(await redriven.deaths()).toMatchObject([{ cycle: 0, error: 'no tariff', died_at: at(1) }]);
   });
 
+  test('that is still due makes its finished redrive run again, so that an operator can pause it', async () => {
+    const text = 'select state, finished_at from ingestion.operations where $1 = any (message_ids)';
+    expect(await desk.query(text, [redriven.id])).toEqual([{ state: 'running', finished_at: null }]);
+    expect(await desk.query(text, [watched.id])).toMatchObject([{ state: 'done' }]);
+  });
+
   test('whose retry is still to come is due at that time', async () => {
     expect((await retrying.sends()).at(-1)).toMatchObject({ cycle: 2, origin: 'retry', state: 'due', due_at: at(30) });
   });
@@ -274,7 +280,7 @@ describe('a letter of release 1.6.0 or earlier', () => {
     expect(await stored.row()).toMatchObject({ died_in: 'billing' });
     expect(await stored.content()).toMatchObject({ body: null, properties: null, route: null, read_from: KIND });
     expect(await stored.sends()).toMatchObject([
-      { cycle: 1, state: 'not_seen_again', route: Buffer.from('{"queue":"billing"}') },
+      { cycle: 1, state: 'not_seen_again', route: Buffer.from('{"routingKey":"invoice"}') },
     ]);
   });
 

@@ -49,8 +49,11 @@ const FINISH = `
      set up_at = excluded.up_at, read_until = excluded.read_until, delivered = excluded.delivered, fetched = excluded.fetched;
   drop table if exists ingestion.unmoved_letters, ingestion.sent_letters, ingestion.watermarks, ingestion.former_letter_sends`;
 
-// The table `arrivals` has no index on the message, so one statement serves all letters. The planner needs statistics of the new tables.
+// A redrive used to be done once it had handed its letters to the scheduler. It now runs until they are sent, but must take no further ones.
 const AFTER_LETTERS = `
+  update ingestion.operations set state = 'running', finished_at = null, after_died_at = 'infinity'
+   where state = 'done' and id in (select operation from ingestion.letter_sends where state in ('due', 'sending'));
+  -- This table has no index on the message, so one statement serves all letters.
   delete from ingestion.arrivals a where (select died_in from ingestion.messages where message_id = a.message_id) is not null;
   analyze ingestion.queues, ingestion.letters, ingestion.letter_deaths, ingestion.letter_sends`;
 

@@ -154,6 +154,12 @@ function savedIn(progress: string | null): FormerLetter['saved'] {
   return send ? ({ cycle, ...fieldsOf(send) } as FormerLetter['saved']) : undefined;
 }
 
+/** A route used to have the queue, too. */
+function splitRoute(stored: Buffer): Pick<LastSend, 'queue' | 'route'> {
+  const { queue, ...route } = fieldsOf(JSON.parse(stored.toString()));
+  return { queue: String(queue), route: Buffer.from(JSON.stringify(route)) };
+}
+
 /** Locks the rows of the messages, in the order of `ids`. */
 export async function readFormerLetters(client: pg.ClientBase, ids: readonly string[]): Promise<FormerLetter[]> {
   const rows = await rowsOf<Found>(client, LETTERS, [ids]);
@@ -165,7 +171,7 @@ export async function readFormerLetters(client: pg.ClientBase, ids: readonly str
     failures: [...(unrecorded ?? []), ...failuresIn(failures)],
     acts: acts ?? [],
     sends: sends ?? [],
-    lastSend: route ? { ...sent, route, queue: String(fieldsOf(JSON.parse(route.toString())).queue) } : undefined,
+    lastSend: route ? { ...sent, ...splitRoute(route) } : undefined,
   }));
 }
 
