@@ -49,7 +49,7 @@ const dropExpired = (pool: Pool, messageIds: readonly string[], lifetime: number
   });
 
 /** The task remembers how far it has come for each kind, so only its first run reads the letters that have already lost their content. */
-export function expiryTask(pool: Pool, kinds: Kinds): Task {
+export function expiryTask(pool: Pool, kinds: Kinds, isConsuming = () => true): Task {
   const cursors = new Map<string, Cursor>();
 
   /** Resolves with true if the kind may have another page. */
@@ -67,6 +67,8 @@ export function expiryTask(pool: Pool, kinds: Kinds): Task {
     interval: 10 * 60_000,
     warning: 'deleting the content of old letters failed and will be repeated',
     async runOnce() {
+      // During a migration, the cursor would pass letters that are not in their tables yet.
+      if (!isConsuming()) return { nextIn: 1_000 };
       const began = performance.now();
       let hasMore = false;
       for (const { name } of await rowsOf<{ name: string }>(

@@ -13,7 +13,12 @@ export const runDesk: ConsumerPart = async (context) => {
   const tasks = createTasks(logger);
   const sender = senderTask(context);
   context.keepRunningWhile(sender.hasWork);
-  tasks.start(sender, orphansTask(context), fieldsTask(context), expiryTask(context.pool, context.kinds));
+  tasks.start(
+    sender,
+    orphansTask(context),
+    fieldsTask(context),
+    expiryTask(context.pool, context.kinds, context.isConsuming),
+  );
   try {
     await readDeadLetterQueues(context, onState);
     // The readers return at once if this consumer serves none of their lanes.
