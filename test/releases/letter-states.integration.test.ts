@@ -237,6 +237,21 @@ describe('a waiting letter', () => {
   });
 });
 
+describe('a letter that was given back after a crash had interrupted its retry', () => {
+  const returned = given({
+    message: { state: 'discarded', freed_at: at(9), cycle: 1, attempt: 1 },
+    sent: { cycle: 1 },
+    sends: [
+      { origin: 'retry', state: 'sending' },
+      { origin: 'return', state: 'given_back', retry_due_at: at(30), ended_at: at(9) },
+    ],
+  });
+
+  test('has only its return, with the time of that retry', async () => {
+    expect(await returned.sends()).toMatchObject([{ origin: 'return', state: 'given_back', due_at: at(30) }]);
+  });
+});
+
 describe('the queue of a redrive --to', () => {
   const body = envelopeOf('{}', { sendTo: 'refunds', redirect: { cycle: 1, before: 'mail' } });
   const [unsent, sent] = [given({ ...REDRIVEN, body }), given({ ...SENT, body })];

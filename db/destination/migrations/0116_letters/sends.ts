@@ -81,9 +81,14 @@ export function sendsOf(letter: FormerLetter): Send[] {
   const traces = [letter, ...letter.acts, ...letter.failures, ...letter.sends, ...(lastSend ? [lastSend] : [])];
   const cycles = new Set([...traces.map(({ cycle }) => cycle), ...(lastSend?.repeated ?? [])]);
   cycles.delete(0);
+  const isGivenBack = letter.sends.some(
+    (send) => isReturn(send) && send.cycle === letter.cycle && send.state === 'given_back',
+  );
   function sendOf(cycle: number): Send | undefined {
     const send = recorded.get(cycle);
     if (letter.state === 'waiting' && cycle === letter.cycle) return currentSendOf(letter, send);
+    // A letter that was given back after an interrupted send gets a new send for this cycle if we read it again.
+    if (cycle === letter.cycle && isGivenBack && send?.state === 'sending') return undefined;
     if (!send) return unrecordedSendOf(letter, cycle);
     return send.endedAt === undefined ? { ...send, state: endOf(letter, cycle), endedAt: changedAt } : send;
   }
