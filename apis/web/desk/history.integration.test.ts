@@ -10,7 +10,8 @@ import { openFeed } from '../feed/client.fixture.ts';
 const REJECTED = 'a consumer of queue billing rejected it';
 
 async function start(delays: string[], env: object = {}) {
-  const kinds = [deadLettersOf('billing.dlq', { watch: '0s', retries: { attempts: delays.length + 1, delays } })];
+  const retries = delays.length > 0 && { retries: { attempts: delays.length + 1, delays } };
+  const kinds = [deadLettersOf('billing.dlq', { watch: '0s', ...retries })];
   async function prepare(channel: ConfirmChannel) {
     await channel.assertQueue('billing', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
     return env;

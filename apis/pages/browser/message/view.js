@@ -45,7 +45,7 @@ function stateOf(page, message) {
   let { symbol, tone } = job ? STATE_LOOKS[job.state] : { symbol: 'unknown', tone: 'none' };
   let said = stateName(page, message);
   const send = message.sends?.find(({ origin, ended_at: ended }) => origin !== 'return' && !ended);
-  // A retry that is still due keeps the label "Retrying".
+  // A retry that is still due has the same label as that of a job.
   if (state === 'waiting' && send && (send.state !== 'due' || send.origin === 'redrive'))
     said = page.text.text(`send.${send.state}`);
   if (state === 'stored' && (message.sends ?? letter?.sends_back)) said = page.text.text('state.sent-back');
