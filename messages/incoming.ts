@@ -145,7 +145,7 @@ const invalid = (message: string): Omit<Dead, 'title'> => ({
   error: { kind: 'invalid_message', message },
 });
 
-export function envelopeOf(id: string, incoming: Incoming): Buffer {
+function envelopeOf(id: string, incoming: Incoming): Buffer {
   const { kind, source, payload, bytes, metadata } = incoming;
   const { json, error } = jsonOf(payload);
   const received: Received = error !== undefined ? { ...metadata, bytes: bytes.toString('base64'), error } : metadata;

@@ -20,7 +20,7 @@ export interface Metadata {
 }
 
 export interface Received extends Metadata {
-  /** The original payload in Base64. It is only kept if it could not be decoded, or may have to be sent back. */
+  /** The original payload in Base64. It is only kept if it could not be decoded. */
   bytes?: string | undefined;
   /** Why the payload could not be decoded. */
   error?: string | undefined;
