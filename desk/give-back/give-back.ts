@@ -134,7 +134,7 @@ async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, optio
       const checks = new Map<string, OriginCheck>();
       for (const kind of visit.kinds) checks.set(kind, await originCheckFor(pool, kind, connection));
       const refusalOf = (kind: string, letter: StoredLetter) =>
-        checks.get(kind)?.(letter) ?? whyWouldExpire(survey.queues.get(letter.queue), letter.properties?.expiration);
+        checks.get(kind)?.(letter) ?? whyWouldExpire(survey.queues.get(letter.queue), letter.properties.expiration);
       visit.planned = await planReturns(pool, visit, options, refusalOf);
       // A queue can be given back without letters, so that we stop expecting to read it.
       const { queue } = options;

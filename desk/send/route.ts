@@ -73,10 +73,10 @@ export function createPlanner(lookups: Lookups) {
   const plans = new Map<string, Promise<Plan | Refused>>();
 
   function needsOf(letter: StoredLetter, target: Route, options: PlanOptions): Needs {
-    const { headers = {} } = letter;
+    const { headers } = letter;
     const { queue } = target;
     const known = isShortText(target.routingKey) ? target : routeByConvention(letter, queue, survey);
-    const expiration = Number(letter.death.expiration ?? letter.properties?.expiration);
+    const expiration = Number(letter.death.expiration ?? letter.properties.expiration);
     const limitsBytes = survey?.queues.get(queue)?.maxBytes !== undefined;
     return {
       route: { ...target, ...(known ?? inferKey(letter, queue, survey)) },
@@ -223,7 +223,7 @@ function inferKey(
   name: string,
   survey: Survey | undefined,
 ): Pick<Route, 'exchange' | 'routingKey'> {
-  const { exchange, routingKey = '', queue: deadLetterQueue } = letter;
+  const { exchange, routingKey, queue: deadLetterQueue } = letter;
   const queue = survey?.queues.get(name);
   const bindings = queue?.bindings.filter(({ source }) => !isRedriveExchange(source)) ?? [];
   const parked = parkedThrough(letter, name);
@@ -242,7 +242,7 @@ function inferKey(
   // The bindings of a fanout or headers exchange cannot confirm a routing key. So we accept the letter's key, unless it only addresses a
   // queue.
   const ignoring = bindings.find(({ source }) => IGNORE_KEYS.includes(survey?.exchanges.get(source)?.type ?? ''));
-  const addresses = survey?.queues.get(deadLetterQueue ?? '')?.bindings.flatMap(({ key }) => key || []) ?? [];
+  const addresses = survey?.queues.get(deadLetterQueue)?.bindings.flatMap(({ key }) => key || []) ?? [];
   const isOwnKey = exchange !== '' && ![name, deadLetterQueue, ...addresses].includes(routingKey);
   if (ignoring && isOwnKey && !dropsWith(routingKey)) return { exchange: ignoring.source, routingKey };
   return isLiteral && dropsWith(name)

@@ -91,8 +91,7 @@ export async function targetOf(
     return refuse(`it has no record of a death, so it may be a live message that a service has already processed`);
   if (!isShortText(queue) || queue === '') return refuse('the name of its queue is not a text of 1 to 255 bytes');
   if (queue === letter.queue) return refuse(`it would return to the dead-letter queue ${queue}`);
-  const isNamedByService =
-    queue === origin.queue && chosen === undefined && !deadLetteringOf(letter.headers ?? {}, queue);
+  const isNamedByService = queue === origin.queue && chosen === undefined && !deadLetteringOf(letter.headers, queue);
   if (isNamedByService && broker.survey && isOfDesk(queue, broker.survey))
     return refuse(`its headers name queue ${queue}, which belongs to a desk or holds dead letters`);
   const others = queue === fixed ? (reached ?? boundByKey(messageOfLetter(letter), queue, broker.survey)) : undefined;
@@ -128,7 +127,7 @@ async function inferFor(origin: Origin, letter: StoredLetter, broker: Surroundin
 
 /** Returns the queue and the route of the letter's death. The stored ones may be incomplete, so we read the rest from the message. */
 function originOf(letter: StoredLetter, { errorHeader }: SendingBack): Origin {
-  const { death, headers: all = {} } = letter;
+  const { death, headers: all } = letter;
   const message = messageOfLetter(letter);
   // If a framework has parked the letter, a header such as `source_queue` comes from the publisher, so we ignore it.
   const headers = frameworkReportOf(message) ? prefixedIn(all) : all;
@@ -156,14 +155,13 @@ function laterOrigin(
   { errorHeader = '' }: SendingBack,
   survey: Survey | undefined,
 ) {
-  const { headers = {} } = letter;
+  const { headers } = letter;
   const message = messageOfLetter(letter);
   if (queue === undefined || deadLetteringOf(headers, queue) !== 'rejected') return undefined;
   if (frameworkReportOf(message)?.queue !== undefined) return undefined;
   const last = survey?.queues.get(String(lastDeathOf(headers)?.queue));
   const route = survey && last ? deadLetterRouteOf(survey, last, {}) : 'unknown';
-  const isParked =
-    route === 'unknown' || route.length === 0 ? errorHeader in headers : !route.includes(letter.queue ?? '');
+  const isParked = route === 'unknown' || route.length === 0 ? errorHeader in headers : !route.includes(letter.queue);
   if (!isParked) return undefined;
   const recorded = recordedRouteOf(headers);
   const reached = recorded.queue === undefined ? reachedBy(recorded, message, survey) : [recorded.queue];
@@ -184,8 +182,7 @@ async function pastDelayQueue(origin: Origin, letter: StoredLetter, broker: Surr
   const queue = survey?.queues.get(name);
   if (!survey || !queue) return { delayedIn: name };
   const route = deadLetterRouteOf(survey, queue, { keys: keysOf({ ...origin, queue: name }) });
-  if (!queue.deadLettering || route === 'unknown' || route.length === 0 || route.includes(letter.queue ?? ''))
-    return origin;
+  if (!queue.deadLettering || route === 'unknown' || route.length === 0 || route.includes(letter.queue)) return origin;
   return { delayedIn: name, ...routeAfterDelay(origin, survey) };
 }
 
