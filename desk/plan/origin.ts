@@ -65,7 +65,7 @@ export async function isAt(connection: BrokerConnection, host: VirtualHost): Pro
 }
 
 /** Whether a letter may go to the virtual host of this origin. */
-export const belongsTo = ({ virtualHost = UNRECORDED }: StoredLetter, { host, replaces }: Origin): boolean =>
+export const belongsTo = ({ virtualHost }: StoredLetter, { host, replaces }: Origin): boolean =>
   virtualHost === host.id || replaces.includes(virtualHost);
 
 export const replaceCommandFor = (kind: string): string => `order-ingestion recovery replace-broker ${shellWord(kind)}`;

@@ -86,7 +86,7 @@ test.each(['ingestion.primary_queue', 'audit'])(
 );
 
 test('a letter goes to returnTo if release 1.3.0 mistook its routing key for its queue', async () => {
-  const death = { queue: 'invoice.paid', routingKey: 'invoice.paid', hashes };
+  const death = { queue: 'invoice.paid', routingKey: 'invoice.paid' };
   expect(await plan(spring('invoice.paid'), { death })).toMatchObject({
     route: { queue: 'billing', routingKey: 'invoice.paid' },
   });
@@ -230,7 +230,7 @@ describe('a message with no record of a death', () => {
   });
 
   test('is refused without a survey, although an earlier release has inferred its queue', async () => {
-    const letter = { ...live, death: { inferredQueue: 'mail', hashes } };
+    const letter = { ...live, death: { inferredQueue: 'mail' } };
     expect(await plan({}, letter, { options: {}, view: {} })).toEqual(refused('no record of a death'));
   });
 
