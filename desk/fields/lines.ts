@@ -53,24 +53,25 @@ const unescapeText = (text: string): string =>
     String.fromCharCode([1, 2, 3, 4].reduce((code, place) => code * 16 + escape.charCodeAt(place) - ZERO, 0)),
   );
 
-/** A stored path begins with a letter that stands for the first of these prefixes that it has. Most letters repeat them many times. */
+const OF_DEATH = ['queue', 'reason', 'exchange'];
+/**
+ * A stored path begins with a letter that stands for the first of these prefixes that it has. Nearly every letter has RabbitMQ's record of
+ * its deaths, so each of those paths takes a single byte.
+ */
 const PREFIXES = [
   'body',
-  'header.x-death',
-  'header.x-first-death-',
-  'header.x-last-death-',
-  'header.',
-  'content_',
-  'delivery_mode',
-  'message_id',
-  '',
+  ...[...OF_DEATH, 'count', 'time', 'routing-keys'].map((name) => `header.x-death.${name}`),
+  ...OF_DEATH.flatMap((name) => [`header.x-first-death-${name}`, `header.x-last-death-${name}`]),
+  ...['header.x-death', 'header.', 'content_type', 'delivery_mode', 'exchange', 'message_id', ''],
 ];
 const FIRST_LETTER = 'A'.charCodeAt(0);
 
 export function pathOf(field: string): string {
   const place = PREFIXES.findIndex((prefix) => field.startsWith(prefix));
   const rest = escapeText(field.slice(PREFIXES[place]?.length));
-  return String.fromCharCode(FIRST_LETTER + place) + rest.replaceAll('=', escapeCharacter);
+  return (
+    String.fromCharCode(FIRST_LETTER + place) + (rest.includes('=') ? rest.replaceAll('=', escapeCharacter) : rest)
+  );
 }
 
 export const fieldOfPath = (path: string): string =>
@@ -95,8 +96,10 @@ function itemsOf(value: FieldValue): string {
 }
 
 /** SQL only lowers the case of ASCII letters, so a text with other capitals is stored once more in lowercase. */
-const isFoldedBySql = (text: string): boolean =>
-  !UNPRINTABLE.test(text) || folded(text) === text.replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase());
+function isSearchedAsStored(value: FieldValue): value is string | number | bigint | boolean {
+  if (typeof value !== 'string') return typeof value !== 'object';
+  return !UNPRINTABLE.test(value) || folded(value) === value.replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase());
+}
 
 export interface Lines {
   lines: string | null;
@@ -115,10 +118,12 @@ function linesWithin(view: View, longest: number): Lines | undefined {
   for (const [field, own] of values) {
     if (own.some(isTooLong)) masked.add(field);
     if (masked.has(field)) continue;
-    const line = `${pathOf(field)}=${own.map(itemsOf).join('')}\n`;
+    let line = `${pathOf(field)}=`;
+    for (const value of own) line += itemsOf(value);
+    line += '\n';
     if (isSearched(field)) {
       searched += line;
-      for (const value of own) if (value !== null && !isContainer(value)) written.add(String(value));
+      for (const value of own) if (isSearchedAsStored(value)) written.add(String(value));
     } else unsearched += line;
     if (unsearched.length + searched.length > MAX_LINES_BYTES) return undefined;
   }
@@ -126,9 +131,12 @@ function linesWithin(view: View, longest: number): Lines | undefined {
 
   let isComplete = view.body.format === 'json' || 'text' in view.body;
   let others = '';
-  for (const text of new Set(searchedTextsOf(view))) {
+  for (const text of searchedTextsOf(view)) {
     if (isTooLong(text)) isComplete = false;
-    else if (!written.has(text) || !isFoldedBySql(text)) others += item(MARKS.string, escapeText(folded(text)));
+    else if (!written.has(text)) {
+      written.add(text);
+      others += item(MARKS.string, escapeText(folded(text)));
+    }
     if (others.length > MAX_LINES_BYTES) return undefined;
   }
   const lines = unsearched + searched + (others && `=${others}\n`);

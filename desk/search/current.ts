@@ -29,18 +29,20 @@ export interface CurrentFields extends SearchContext {
 export const IS_OUTDATED = `case when m.died_in is null or f.version is not null then false
   else coalesce((select body is not null from ingestion.letters l where l.message_id = m.message_id), false) end`;
 
-export async function readCurrentFields(context: SearchContext): Promise<CurrentFields> {
+/** With `decodedSince`, the rows of a kind with `decode` are only current if their process was started then or later. */
+export async function readCurrentFields(context: SearchContext, decodedSince?: Date): Promise<CurrentFields> {
   const rows = await rowsOf<{ kind: string }>(context.pool, 'select distinct kind from ingestion.queues');
-  const versions = new Map<number, { hide: Hide; names: string[] }>();
+  const versions = new Map<number, { hide: Hide; decodes: boolean; names: string[] }>();
   for (const { kind: name } of rows) {
     const kind = showingOf(context.kinds, name);
     const version = versionOf(kind);
-    versions.set(version, { hide: kind.hide ?? [], names: [...(versions.get(version)?.names ?? []), name] });
+    const names = [...(versions.get(version)?.names ?? []), name];
+    versions.set(version, { hide: kind.hide ?? [], decodes: kind.sendsBack?.decode !== undefined, names });
   }
-  const areCurrent = [...versions].map(
-    ([version, { names }]) =>
-      `f.version = ${version} and m.kind in (${names.map((name) => pg.escapeLiteral(name)).join()})`,
-  );
+  const areCurrent = [...versions].map(([version, { decodes, names }]) => {
+    const isRecent = decodes && decodedSince ? `f.configured_at >= '${decodedSince.toISOString()}'` : 'true';
+    return `f.version = ${version} and m.kind in (${names.map((name) => pg.escapeLiteral(name)).join()}) and ${isRecent}`;
+  });
 
   function conditionOf(where: Where): string {
     const hiding = [...versions].flatMap(([version, { hide }]) => (isHiddenBy(hide, where.field) ? version : []));

@@ -109,7 +109,8 @@ export function fieldsTask({ pool, kinds, isConsuming }: Pick<DeskContext, 'pool
     async runOnce(signal) {
       if (!isConsuming()) return undefined;
       const began = performance.now();
-      const current = await readCurrentFields({ pool, kinds, signal });
+      // A version cannot cover the code that `decode` calls, such as a schema, so we decode those letters again after each start.
+      const current = await readCurrentFields({ pool, kinds, signal }, CONFIGURED_AT);
       const ours = current.names.filter((name) => kinds.get(name));
       after = await rebuildAfter(current, after ?? FIRST_ID, IS_OURS, [ours, CONFIGURED_AT]);
       // The task rests for as long as it has worked, so that reading and sending keep at least half of the process.

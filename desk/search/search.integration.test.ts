@@ -152,6 +152,17 @@ describe('the task', () => {
     expect(await storedLines()).toEqual([expect.stringMatching(/^(?!.*ada).*CHF/s)]);
   });
 
+  test('decodes the letters of an earlier process again, because the code behind decode may have changed', async () => {
+    const { pool, add, find, runTask } = await setUp();
+    let schema = 1;
+    const kind = deadLettersOf('billing.dlq', { decode: () => ({ schema }) });
+    const id = await add({}, kind);
+    await pool.query(`update ingestion.letter_fields set configured_at = configured_at - interval '1 s'`);
+    schema = 2;
+    await runTask(kind);
+    expect(await find(kind, { where: ['body.schema=2'] })).toEqual([id]);
+  });
+
   test('leaves the rows of a process that was started later', async () => {
     const { pool, add, runTask, storedLines } = await setUp();
     await add({ body: ADA }, HIDING);
