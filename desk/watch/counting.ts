@@ -13,7 +13,7 @@ import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { isAt } from '../plan/origin.ts';
 import { type Counted, createCounter, withStatistics } from '../send/depth.ts';
 import { readOrigin } from '../store/origins.ts';
-import { type Presence, see, type Sighting, UNSEEN } from './presence.ts';
+import { LONGEST_GAP, type Presence, see, type Sighting, UNSEEN } from './presence.ts';
 
 /** In milliseconds. */
 const TIMEOUT = 5_000;
@@ -33,7 +33,7 @@ export function createCounting({ kind, queue }: ReadQueue, rabbitmq: BrokerAcces
 
   const presenceOf = (name: string): Presence => presences.get(name) ?? UNSEEN;
   const note = (name: string, at: number, sighting: Sighting) =>
-    presences.set(name, see(presenceOf(name), at, sighting));
+    presences.set(name, see(presenceOf(name), at, sighting, responseTimeout(LONGEST_GAP)));
 
   const sessions = reconnecting(async () => {
     const connection = await connectTo(queue, rabbitmq, `watching ${queue.source}`);

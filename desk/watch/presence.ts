@@ -27,10 +27,10 @@ export const LONGEST_GAP = 3_000;
 /** A count is `unanswered` if we had no connection or no reply. `shutdown` means that the broker has closed our connection in order to stop. */
 export type Sighting = 'up' | 'down' | 'missing' | 'unanswered' | 'shutdown';
 
-export function see(before: Presence, at: number, sighting: Sighting): Presence {
+export function see(before: Presence, at: number, sighting: Sighting, longestGap = LONGEST_GAP): Presence {
   const isStopped = before.stoppedUntil > before.upAt;
   if (sighting === 'up') {
-    const isUnbroken = at - before.upAt <= LONGEST_GAP && before.failedAt < before.upAt;
+    const isUnbroken = at - before.upAt <= longestGap && before.failedAt < before.upAt;
     return { ...before, upSince: isUnbroken ? before.upSince : at, upAt: at };
   }
   return {

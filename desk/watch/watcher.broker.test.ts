@@ -7,8 +7,8 @@ import { startConsumer } from '../../index.ts';
 import { managementOf } from '../../rabbitmq/management.ts';
 import { STATISTICS_LAG } from '../../rabbitmq/survey.ts';
 import { readUptimes } from '../../rabbitmq/uptimes.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { eventually } from '../../test/harness/eventually.ts';
-import { useRealTimeouts } from '../../test/harness/timeouts.ts';
 import { eachBroker } from '../../test/harness/vhosts.ts';
 import {
   fill,
@@ -233,9 +233,9 @@ for (const { title, broker } of eachBroker()) {
       await startSlowService(system.channel, 'billing');
       await system.redrive('');
       await system.untilWatchedFor(-3_600_000);
-      useRealTimeouts();
       const unblock = await system.blockWatcher();
-      const isLongGap = `select up_at < now() - interval '7 s' from ${WATERMARK}`;
+      // A node could restart in this time.
+      const isLongGap = `select up_at < now() - interval '${responseTimeout(5_000) + 2_000} ms' from ${WATERMARK}`;
       await eventually(async () => expect(await system.valueOf(isLongGap)).toBe(true));
       unblock();
       await eventually(async () => expect(await system.valueOf(isLongGap)).toBe(false));

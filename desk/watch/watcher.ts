@@ -90,7 +90,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
         at: timeOf(survey.takenAt),
         isEmpty: found.ready + found.unacknowledged === 0,
         reductions: found.reductions,
-        showsEachReport: found.reductions !== undefined && !counting.isRefused(queue),
+        showsEachReport: Number(found.reductions) > 0 && !counting.isRefused(queue),
         totals: survey.seesPollers
           ? { delivered: found.delivered + found.fetched - (found.redelivered ?? 0), finished: found.finished }
           : undefined,
@@ -141,7 +141,8 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
   /** Call this after the round has acted on its evidence. */
   async function endOverdue(watches: readonly OpenWatch[], now: number): Promise<void> {
     const before = now - lastRoundAt < FAIR_CHANCE ? givesUpFrom : undefined;
-    [givesUpFrom, lastRoundAt] = [new Map(), now];
+    givesUpFrom = new Map<string, number>();
+    lastRoundAt = now;
     for (const watch of watches) {
       const from = before?.get(watch.ids.join()) ?? patientUntil(watch, duration, now);
       givesUpFrom.set(watch.ids.join(), from);
