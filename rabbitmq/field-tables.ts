@@ -81,9 +81,10 @@ function decodeValue(value: Buffer, depth: number): unknown {
 }
 
 export function withLength(size: 1 | 4, bytes: Buffer): Buffer {
-  const length = Buffer.alloc(size);
-  length.writeUIntBE(bytes.length, 0, size);
-  return Buffer.concat([length, bytes]);
+  const joined = Buffer.allocUnsafe(size + bytes.length);
+  joined.writeUIntBE(bytes.length, 0, size);
+  joined.set(bytes, size);
+  return joined;
 }
 
 /** The inverse of `splitTable`, with the table's length in front. Throws a `RangeError` if a name has more than 255 bytes. */

@@ -27,19 +27,26 @@ const COUNTER = /^x-(retries|(retry|retries|redelivery|redelivered)[-_]?count|(r
 
 const spelled = (name: string): string => name.toLowerCase().replace(/[-_.]/g, '');
 
-/** The header `x-last-death-reason` is the broker's own, and only says "rejected" or "expired". */
-const isNamed = (name: string, pattern: RegExp): boolean =>
-  name !== 'x-last-death-reason' && pattern.test(spelled(name));
+/** Nearly every letter has these headers of the broker. `x-last-death-reason` looks like an error, but only says "rejected" or "expired". */
+const OF_BROKER = new Set([
+  'x-death',
+  ...['first', 'last'].flatMap((which) => ['reason', 'queue', 'exchange'].map((part) => `x-${which}-death-${part}`)),
+]);
+
+const isPrefixed = (name: string): boolean => /^x/i.test(name);
 
 /** A service usually marks the headers that it adds with `x-`. Any other name is as likely to be the publisher's. */
 export const prefixedIn = (headers: Headers): Headers =>
-  Object.fromEntries(Object.entries(headers).filter(([name]) => /^x/i.test(name)));
+  Object.fromEntries(Object.entries(headers).filter(([name]) => isPrefixed(name)));
 
 /** Lists the names that match, in the order of the patterns. Names that begin with `x` come first. */
-const namesOf = (headers: Headers, ...patterns: RegExp[]): string[] =>
-  [prefixedIn(headers), headers].flatMap((some) =>
-    patterns.flatMap((pattern) => Object.keys(some).filter((name) => isNamed(name, pattern))),
-  );
+function namesOf(headers: Headers, ...patterns: RegExp[]): string[] {
+  const names = Object.keys(headers).filter((name) => !OF_BROKER.has(name));
+  if (names.length === 0) return [];
+  const spellings = names.map(spelled);
+  const matching = patterns.flatMap((pattern) => names.filter((_, n) => pattern.test(spellings[n] ?? '')));
+  return [...matching.filter(isPrefixed), ...matching.filter((name) => !isPrefixed(name))];
+}
 
 const valuesOf = (headers: Headers, ...patterns: RegExp[]): unknown[] =>
   namesOf(headers, ...patterns).map((name) => headers[name]);
