@@ -77,9 +77,15 @@ export function pathOf(field: string): string {
 export const fieldOfPath = (path: string): string =>
   `${PREFIXES[path.charCodeAt(0) - FIRST_LETTER] ?? ''}${unescapeText(path.slice(1))}`;
 
+/** A longer integer could overflow PostgreSQL's `numeric`. We store this in its place, which is beyond each bound that a condition can have. */
+const HUGE = 10n ** 400n;
+const isHuge = (value: FieldValue): boolean => typeof value === 'bigint' && (value > HUGE || value < -HUGE);
+
 /** Equal numbers get the same text. A large double gets all its digits, so that it compares correctly with a long integer. */
-export const textOfNumber = (number: number | bigint): string =>
-  String(Number.isInteger(number) && !Number.isSafeInteger(number) ? BigInt(number) : number);
+export function textOfNumber(number: number | bigint): string {
+  if (isHuge(number)) return String(number < 0 ? -HUGE : HUGE);
+  return String(Number.isInteger(number) && !Number.isSafeInteger(number) ? BigInt(number) : number);
+}
 
 export const item = (mark: string, text = ''): string => `${mark}${text}\t`;
 
@@ -97,7 +103,7 @@ function itemsOf(value: FieldValue): string {
 
 /** SQL only lowers the case of ASCII letters, so a text with other capitals is stored once more in lowercase. */
 function isSearchedAsStored(value: FieldValue): value is string | number | bigint | boolean {
-  if (typeof value !== 'string') return typeof value !== 'object';
+  if (typeof value !== 'string') return typeof value !== 'object' && !isHuge(value);
   return !UNPRINTABLE.test(value) || folded(value) === value.replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase());
 }
 

@@ -140,6 +140,12 @@ test('a search finds a number as it was written', async () => {
   expect(await evaluate(wordsInLines({ words: ['149.90'], isExact: true }), [linesOf(view)])).toEqual([true]);
 });
 
+test('an integer with more digits than PostgreSQL allows can be compared', async () => {
+  const json = parseAsWritten(`{"data":-${'9'.repeat(140_000)}}`) as { data: unknown };
+  const stored = linesOf({ properties: {}, headers: {}, body: { format: 'json', json, bytes: 0 }, hide: [] });
+  expect(await evaluate(conditionOnLines(readWhere('body<-1e300')), [stored])).toEqual([true]);
+});
+
 test("a condition sees RabbitMQ's record of a death, which a search leaves out", async () => {
   const headers = { 'x-death': [{ reason: 'expired', count: 2 }] };
   const view: View = { properties: {}, headers, body: { format: 'binary', bytes: 0 }, hide: [] };

@@ -42,17 +42,17 @@ async function setUp() {
   return {
     pool,
     /** Adds a letter that is newer than all before it. Without `writtenBy`, it has no stored fields, as after an upgrade. */
-    async add(parts: LetterParts & { error?: string }, writtenBy?: AnyKind): Promise<string> {
+    add: async (parts: LetterParts & { error?: string }, writtenBy?: AnyKind): Promise<string> => {
       const letter = await insertLetter(pool, PLAIN, { ...parts, diedAt: new Date((time += 1)) });
       if (writtenBy) await writeFields(pool, writtenBy, [letter]);
       return letter.messageId;
     },
-    async addJob(data: object): Promise<string | undefined> {
+    addJob: async (data: object): Promise<string | undefined> => {
       const values = [Buffer.from(JSON.stringify({ data })), new Date((time += 1))];
       return (await rowsOf<{ id: string }>(pool, INSERT_JOB, values))[0]?.id;
     },
     /** Resolves with the IDs of the matches, newest first, and with 'unread' in the place of each letter that might match. */
-    async find(kind: AnyKind, { where = [], q }: { where?: string[]; q?: string }): Promise<string[]> {
+    find: async (kind: AnyKind, { where = [], q }: { where?: string[]; q?: string }): Promise<string[]> => {
       const kinds = kindsOf(kind);
       const search = { kinds, where: where.map(readWhere), wanted: q ? wantedOf(q) : undefined, readsData: true };
       const found: string[] = [];
@@ -60,7 +60,7 @@ async function setUp() {
         found.push(hit.isUnread ? 'unread' : hit.messageId);
       return found;
     },
-    async runTask(kind: AnyKind): Promise<void> {
+    runTask: async (kind: AnyKind): Promise<void> => {
       const task = fieldsTask({ pool, kinds: kindsOf(kind), isConsuming: () => true });
       while ((await task.runOnce(signal))?.hasMore);
     },

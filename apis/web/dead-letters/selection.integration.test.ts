@@ -24,6 +24,8 @@ async function setUp() {
   async function run(act: string, selection: object) {
     const started = await ask(Operation, 202, ...request(act, selection));
     const { messages } = await eventually(async () => {
+      // No sender runs here, and a redrive of other programs' letters lasts until they are sent.
+      await desk.query(`update letter_sends set state = 'queued' where state = 'due'`);
       const operation = await ask(Operation, 200, 'GET', `/v0/operations/${started.id}`);
       expect(operation.state).toBe('done');
       return operation;
