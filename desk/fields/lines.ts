@@ -74,7 +74,7 @@ export function pathOf(field: string): string {
   );
 }
 
-export const fieldOfPath = (path: string): string =>
+const fieldOfPath = (path: string): string =>
   `${PREFIXES[path.charCodeAt(0) - FIRST_LETTER] ?? ''}${unescapeText(path.slice(1))}`;
 
 /** A longer integer could overflow PostgreSQL's `numeric`. We store this in its place, which is beyond each bound that a condition can have. */

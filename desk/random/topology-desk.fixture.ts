@@ -59,7 +59,6 @@ const LETTERS = `
 
 const OF_DEAD_LETTER_QUEUE = `s.state = 'watching' and q.id = s.dead_letter_queue and q.name = $1`;
 
-export type Instance = Desk['instances'][number];
 export type Desk = Awaited<ReturnType<typeof openDesk>>;
 
 export async function openDesk(

@@ -8,7 +8,7 @@ import type { Task } from '../../runtime/tasks.ts';
 const WEEK = 7 * 24 * 3_600_000;
 
 /** How long a letter can be sent again once it is stored, in milliseconds. Default: 7 days, unless the kind has its own `keep.stored`. */
-export function contentLifetimeOf(kinds: Kinds, kind: AnyKind): number {
+function contentLifetimeOf(kinds: Kinds, kind: AnyKind): number {
   const { keep } = kind;
   if (keep === 'forever' || keep?.stored !== undefined) return retentionOf(kinds, kind).stored;
   return Math.max(WEEK, keptTimesOf(kinds, kind).data);

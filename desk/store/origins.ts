@@ -39,7 +39,7 @@ export async function saveVirtualHost(database: Database, { id, name, marker, ad
 }
 
 /** `names` are the kind's name and its aliases. */
-export const ORIGIN_OF_KIND = `
+const ORIGIN_OF_KIND = `
   select to_json(h) as host, o.replaces::text[], (o.used_at > now() - interval '${IN_USE_FOR} ms') is true as "isInUse"
     from ingestion.letter_origins o join ingestion.virtual_hosts h on h.id = o.virtual_host
    where o.kind = any ($1::text[]) order by o.used_at desc nulls last limit 1`;

@@ -39,5 +39,3 @@ export async function findQueueIds(database: Database, kind: string, names: Iter
     return id;
   };
 }
-
-export type QueueIds = Awaited<ReturnType<typeof findQueueIds>>;

@@ -41,7 +41,7 @@ export const isLastDelivery = ({ properties }: Message, deliveryLimit = Infinity
   readCount(properties.headers, HEADERS.deliveries) >= deliveryLimit;
 
 /** `ready` is the queue's count in its last answer, `room` what the batch still lacks, and `largest` the largest body so far, in bytes. */
-export function pollsAtOnce(ready: number, room: Record<'messages' | 'bytes', number>, largest: number): number {
+function pollsAtOnce(ready: number, room: Record<'messages' | 'bytes', number>, largest: number): number {
   const most = Math.min(MAX_POLLS_IN_FLIGHT, ready * SHARE_OF_QUEUE, room.messages, room.bytes / Math.max(1, largest));
   return Math.max(1, Math.floor(most));
 }

@@ -2,14 +2,16 @@
 import { Gauge, type Registry } from 'prom-client';
 import { createMeters } from '../../runtime/meters.ts';
 
-const FAILING = 'consumer_queue_failing';
-
 /** The readers of `from` and those of the desk share this gauge, so only the first call registers it. */
 export function failingGaugeOf(registry: Registry): Gauge {
-  const registered = registry.getSingleMetric(FAILING);
+  const registered = registry.getSingleMetric('consumer_queue_failing');
   return registered instanceof Gauge
     ? registered
-    : createMeters(registry).gauge(FAILING, '1 while an error keeps a queue from being read, otherwise 0.', 'source');
+    : createMeters(registry).gauge(
+        'consumer_queue_failing',
+        '1 while an error keeps a queue from being read, otherwise 0.',
+        'source',
+      );
 }
 
 /** Call this with a reader's problem, or with undefined once it has none. With `staysReady`, the problem only shows in the metric. */

@@ -31,7 +31,7 @@ test('every setting has a section, except those of the demonstration', () => {
 });
 
 test('every metric is listed', () => {
-  const files = ['apis', 'consumer', 'desk', 'kafka-relay', 'plugins', 'tables'].flatMap((folder) =>
+  const files = ['apis', 'consumer', 'desk', 'kafka-relay', 'plugins', 'rabbitmq', 'tables'].flatMap((folder) =>
     readdirSync(new URL(`../../${folder}`, import.meta.url), { recursive: true, encoding: 'utf8' })
       .map((name) => `${folder}/${name}`)
       .filter((path) => path.endsWith('.ts') && !/\.(test|fixture)\.ts$|^plugins\/orders\//.test(path)),

@@ -68,7 +68,7 @@ test.each(
   documents.filter(({ path }) => path !== 'CHANGELOG.md').map((document) => [document.path, document] as const),
 )('%s names files in code that exist', (_, document) => {
   const paths = spansOf(document.text).filter((span) =>
-    /^(apis|cli|config|orders|webhooks|demo|released|testing|doctor|consumer|kafka-relay|db|messages|rabbitmq|runtime|local|bench|monitoring|docs|test|examples)\/[\w./-]+$/.test(
+    /^(apis|cli|config|desk|plugins|tables|orders|webhooks|demo|released|testing|doctor|consumer|kafka-relay|db|messages|rabbitmq|runtime|local|bench|monitoring|docs|test|examples)\/[\w./-]+$/.test(
       span,
     ),
   );

@@ -42,15 +42,6 @@ export const replaceBodies = writeBodies(
   'update set traceparent = excluded.traceparent, body = excluded.body, progress = null',
 );
 
-/** Changes only the bytes, and never brings back a body that was erased. */
-export async function rewriteBodies(client: PoolClient, messages: readonly WithBody[]): Promise<void> {
-  if (messages.length === 0) return;
-  await client.query(
-    `update ingestion.message_bodies b set body = i.body from ${BODIES.unnest()} where b.message_id = i.message_id`,
-    BODIES.values(messages),
-  );
-}
-
 /** Deletes stale bodies, so that an old version's body is not mistaken for the new version's. */
 export async function dropBodies(client: PoolClient, messages: readonly WithBody[]): Promise<void> {
   if (messages.length === 0) return;

@@ -59,7 +59,7 @@ export async function cancelMessage(
 }
 
 /** Whether a message is another program's letter that we have sent back, so that it can no longer be canceled or run. */
-export const isSentLetter = (pool: Pool, messageId: string): Promise<boolean> =>
+const isSentLetter = (pool: Pool, messageId: string): Promise<boolean> =>
   hasRow(pool, 'select from ingestion.messages m where message_id = $1 and ingestion.is_sent_letter(m)', [messageId]);
 
 /** Like `cancelMessage`, but also cancels a job that runs under a lease. Only operators may do that. */
