@@ -84,7 +84,7 @@ const SPANS = [
 
 export const metricsPage = (): string =>
   page(
-    'the definitions of the metrics in consumer/, apis/, tables/, rabbitmq/ and kafka-relay/',
+    'the definitions of the metrics in consumer/, apis/, tables/, plugins/, rabbitmq/ and kafka-relay/',
     'Metrics',
     'Each process serves its metrics for Prometheus at `/metrics`. [Alerts](../alerts.md) explains how to scrape them.',
     block('sh', 'curl http://127.0.0.1:8003/metrics'),
