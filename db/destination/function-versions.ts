@@ -13,5 +13,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   'bea7acd59f8dea6b',
   '07949e28078bbce0',
   'c3a990b205ef52b3',
-  '6b80680e72885c9c',
+  'ef9108ca11cbff56',
 ];

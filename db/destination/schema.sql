@@ -264,8 +264,8 @@ CREATE TABLE ingestion.letter_sends (
   started_at timestamp with time zone, sent_at timestamp with time zone, delivered_at timestamp with time zone,
   expires_at timestamp with time zone, watch_until timestamp with time zone, ended_at timestamp with time zone,
   cycle integer NOT NULL, queue integer NOT NULL, dead_letter_queue integer, canary_detour integer,
-  repeats smallint NOT NULL DEFAULT 0, seems_republished boolean, origin text COLLATE "C" NOT NULL,
-  state text COLLATE "C" NOT NULL, route bytea, why text,
+  repeats smallint NOT NULL DEFAULT 0, moves smallint NOT NULL DEFAULT 0, seems_republished boolean,
+  origin text COLLATE "C" NOT NULL, state text COLLATE "C" NOT NULL, route bytea, why text,
   CONSTRAINT letter_sends_pkey PRIMARY KEY (message_id, cycle, origin)
 );
 CREATE INDEX letter_sends_due ON ingestion.letter_sends USING btree (COALESCE(operation, '00000000-0000-0000-0000-000000000000'::uuid), queue, ( CASE WHEN (operation IS NULL) THEN cycle ELSE 0 END), due_at) WHERE ((state = ANY (ARRAY['due'::text, 'sending'::text])) AND (origin <> 'return'::text));
@@ -382,7 +382,7 @@ CREATE TABLE ingestion.operations (
   until timestamp with time zone NOT NULL DEFAULT clock_timestamp(), total integer NOT NULL,
   taken integer NOT NULL DEFAULT 0, after_died_at timestamp with time zone, after_message_id uuid,
   kinds text[] NOT NULL DEFAULT '{}'::text[], again boolean NOT NULL DEFAULT false, waits_for_queue text, to_queue text,
-  next_send_at timestamp with time zone,
+  next_send_at timestamp with time zone, waits_since timestamp with time zone,
   CONSTRAINT operations_pkey PRIMARY KEY (id),
   CONSTRAINT operations_act_check CHECK ((act = ANY (ARRAY['redrive'::text, 'edit'::text, 'discard'::text, 'restore'::text, 'rebuild'::text]))),
   CONSTRAINT operations_max_dead_share_check CHECK (((max_dead_share >= (0)::double precision) AND (max_dead_share <= (1)::double precision))),

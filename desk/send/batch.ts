@@ -15,7 +15,7 @@ import { findQueueIds } from '../store/queues.ts';
 import { createBrake } from './brake.ts';
 import { type Broker, createBrokerAccess } from './broker.ts';
 import { createDispatch } from './dispatch.ts';
-import { endUnsent, type Refusal } from './failed.ts';
+import { endUnsent, masked, type Refusal } from './failed.ts';
 import { createPacing } from './pacing.ts';
 import { createBatchPlanner, type Planned } from './planning.ts';
 import { noteWait } from './waits.ts';
@@ -47,7 +47,10 @@ const SIGHTINGS = 6;
 /** Only the most recent operations are remembered. */
 const MAX_OPERATIONS = 1_000;
 
-export function createBatchSender(kind: AnyKind, context: DeskContext) {
+/** Runs the batches that consist of one large letter, so that a process holds few of these at a time. */
+export type LargeTurn = (backlog: Backlog, work: () => Promise<Next>) => Promise<Next>;
+
+export function createBatchSender(kind: AnyKind, context: DeskContext, inLargeTurn: LargeTurn) {
   const { rabbitmq, handlerTimeout } = context.configuration;
   const pool = poolFor(context.pool, 'send');
   const read = readQueueOf(context.kinds, kind, rabbitmq);
@@ -112,13 +115,13 @@ export function createBatchSender(kind: AnyKind, context: DeskContext) {
 
   async function hold(backlog: Backlog, sends: readonly DueSend[], obstacle: Hazard): Promise<Next> {
     const why = describeHazard(obstacle);
-    const overdue = sends.filter(({ age }) => age >= LONGEST_WAIT);
+    const overdue = sends.filter(({ age }) => Math.min(age, backlog.hasWaited) >= LONGEST_WAIT);
     await refuse(
       backlog,
       overdue.map((send) => ({ send, why: `it has waited for a day, because ${why}` })),
     );
     if (overdue.length === sends.length) return 'continue';
-    await noteWait(pool, kind, backlog, why);
+    await noteWait(pool, kind, backlog, masked(kind, sends[0]?.letter, why));
     return 'back off';
   }
 
@@ -137,10 +140,11 @@ export function createBatchSender(kind: AnyKind, context: DeskContext) {
     return 'continue';
   }
 
-  async function sendBatch(backlog: Backlog, memory: Memory): Promise<Next> {
+  async function sendBatch(backlog: Backlog, memory: Memory, mayBeLarge = false): Promise<Next> {
     const limit = await limitOf(backlog, memory);
     if (limit === 0) return 'ask again soon';
-    const sends = await readDueSends(pool, backlog, limit);
+    const sends = await readDueSends(pool, backlog, limit, mayBeLarge);
+    if (sends === 'large letter') return inLargeTurn(backlog, () => sendBatch(backlog, memory, true));
     if (sends.length === 0) return 'rest';
     memory.sightings = sends.some(({ state }) => state === 'sending') ? memory.sightings + 1 : 0;
     if (memory.sightings > 0 && memory.sightings <= SIGHTINGS) return 'ask again soon';

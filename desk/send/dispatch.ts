@@ -16,7 +16,7 @@ import { updateHashes } from '../store/letters.ts';
 import { findQueueIds } from '../store/queues.ts';
 import { CHECK_SERVICE } from '../store/sends.ts';
 import type { Answer, Broker, Outgoing } from './broker.ts';
-import type { Refusal } from './failed.ts';
+import { endUnsent, type Refusal } from './failed.ts';
 import { obstacleOf, type Planned } from './planning.ts';
 import { bodyFor } from './properties.ts';
 import { detourOf, isTakenInTime, mayHaveExpired } from './timing.ts';
@@ -40,6 +40,9 @@ const TOO_SLOW = hazard('wait', 'the database answers too slowly', 'Letters cont
 /** We show that we wait for the broker's confirmations after this many milliseconds. */
 const SLOW_CONFIRMATION = 5_000;
 const UNCONFIRMED = 'RabbitMQ has not confirmed the last letters yet. Check whether it has a memory or disk alarm';
+
+/** RabbitMQ accepts a TTL of up to ten years, but a header can claim any. In milliseconds. */
+const LONGEST_TTL = 3_650 * 24 * 3_600_000;
 
 type Prepared = Planned & Claim & { outgoing: Outgoing };
 
@@ -82,7 +85,7 @@ export function createDispatch(kind: AnyKind, pool: Pool, context: DeskContext):
         route,
         deadLetterQueue: deadLetterQueue === undefined ? undefined : idOf(deadLetterQueue),
         canaryDetour: operation?.isCanary ? detourOf(send.letter, queue, view.survey) : undefined,
-        dropsAfter: dropsAfter >= SHORT_TTL && dropsAfter < Infinity ? dropsAfter : undefined,
+        dropsAfter: dropsAfter >= SHORT_TTL && dropsAfter <= LONGEST_TTL ? Math.floor(dropsAfter) : undefined,
       };
     });
   }
@@ -152,7 +155,9 @@ export function createDispatch(kind: AnyKind, pool: Pool, context: DeskContext):
       }
     }
 
-    result.refusals.push(...(await findExpired(backlog, confirmed, sentAt, broker)));
+    // These end first, because the watcher would take their absence from the queue for a delivery.
+    const expired = await findExpired(backlog, confirmed, sentAt, broker);
+    await record(() => endUnsent(pool, kind, { ...context, queue: backlog.queue }, expired));
     await record(() => confirmSends(pool, confirmed, operation?.hasTarget === true));
     await record(() => withdrawSends(pool, declined));
     if (confirmed.length > 0) sendersOf(context.configuration.rabbitmq).add(kind.name);

@@ -10,13 +10,13 @@ import type { DueSend } from '../store/due-sends.ts';
 import { readLetters } from '../store/letters.ts';
 import { CHECK_SERVICE, type FailedSend, failSends } from '../store/sends.ts';
 
-const masked = (kind: AnyKind, letter: StoredLetter | undefined, why: string): string =>
+/** The name of a queue can contain a hidden value, so each text that names one is masked with the values of a letter. */
+export const masked = (kind: AnyKind, letter: StoredLetter | undefined, why: string): string =>
   storableError((letter && maskOfLetter(kind, letter)?.(why)) ?? why);
 
 /** Ends sends that the watcher has given up on. Resolves with the IDs of the letters that are now dead. */
 export async function returnToDesk(pool: Pool, kind: AnyKind, sends: readonly FailedSend[]): Promise<string[]> {
   const failed = new Map(sends.map((send) => [send.messageId, { ...send, why: storableError(send.why) }]));
-  // The name of a queue can contain a hidden value.
   for await (const letters of readLetters(pool, kind.hide ? [...failed.keys()] : []))
     for (const letter of letters) {
       const send = failed.get(letter.messageId);
@@ -41,6 +41,7 @@ export async function endUnsent(
   context: EventContext & { queue: string },
   refusals: readonly Refusal[],
 ): Promise<void> {
+  if (refusals.length === 0) return;
   const sends = refusals.map(({ send, why, wasSent }): FailedSend => {
     const { messageId, cycle, origin, letter } = send;
     const mayBeSent = send.state === 'sending' && !wasSent;
@@ -51,6 +52,6 @@ export async function endUnsent(
   const reasons = new Map<string, FailedSend & { letters: number }>();
   for (const send of sends.filter(({ messageId }) => ended.has(messageId)))
     reasons.set(send.why, { ...send, letters: (reasons.get(send.why)?.letters ?? 0) + 1 });
-  for (const reason of reasons.values())
-    reportFailedSends(context, { ...reason, queue: shownName(context.queue, kind) });
+  const queue = masked(kind, refusals[0]?.send.letter, shownName(context.queue, kind));
+  for (const reason of reasons.values()) reportFailedSends(context, { ...reason, queue });
 }

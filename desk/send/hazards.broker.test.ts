@@ -91,6 +91,46 @@ for (const { title, broker } of eachBroker()) {
       },
     );
 
+    test('returns its letters once it has waited for a day, and a pause does not count', async () => {
+      const system = await start({});
+      const { channel, pool } = system;
+      await channel.assertQueue('billing', DEAD_LETTERING);
+      await fill(channel, 'billing.dlq', ['a'], diedIn('billing'));
+      await system.until(1, 'dead');
+      const id = await system.redrive('');
+      const pretendTwoDays = () =>
+        pool.query(`update ingestion.letter_sends set due_at = now() - interval '2 days';
+                    update ingestion.operations set waits_since = now() - interval '2 days'`);
+      await system.untilWaiting(id, 'has no consumer');
+      await system.post(`/v0/operations/${id}/pause`, {});
+      // A batch that was under way may still note its wait.
+      await eventually(async () =>
+        expect((await pool.query(`select from ingestion.locks where starts_with(name, 'sending')`)).rowCount).toBe(0),
+      );
+      await pretendTwoDays();
+      await system.post(`/v0/operations/${id}/resume`, {});
+      await system.untilWaiting(id, 'has no consumer');
+      expect(await system.letters('')).toMatchObject([{ state: 'waiting', send: 'due' }]);
+
+      await pretendTwoDays();
+      await system.untilLetters('', [{ state: 'dead', send: 'not_sent', why: containing('it has waited for a day') }]);
+    });
+
+    test('goes out if `returnTo` chooses another queue each time that it is asked', async () => {
+      let calls = 0;
+      const system = await start({ errorHeader: 'error', returnTo: () => `shard${(calls += 1) % 2}` });
+      const received: string[][] = [];
+      for (const queue of ['shard0', 'shard1']) {
+        await system.channel.assertQueue(queue);
+        received.push(await startAcceptingService(system.channel, queue));
+      }
+      await fill(system.channel, 'billing.dlq', ['a'], { headers: { error: 'down' } });
+      await system.until(1, 'dead');
+      await system.redrive('');
+      await system.until(1, 'stored');
+      expect(received.flat()).toEqual(['a']);
+    });
+
     test('reaches a service that only polls', async () => {
       const system = await start({});
       const { channel } = system;

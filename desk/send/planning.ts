@@ -28,6 +28,9 @@ interface PlannedBatch {
   obstacle: Hazard | undefined;
 }
 
+/** A function in `returnTo` can give another answer each time, as when it spreads the load. We follow it this often. */
+const MAX_MOVES = 3;
+
 /** A retry waits for a missing queue, because its service may declare it when it starts. Returns undefined if the refusal is final. */
 export const obstacleOf = ({ origin }: DueSend, { refusal, isMissing }: Refused): Hazard | undefined =>
   origin === 'retry' && isMissing ? hazard('wait', refusal, 'Start its service') : undefined;
@@ -80,9 +83,10 @@ export function createBatchPlanner(read: ReadQueue, rabbitmq: BrokerSettings, po
       retriesOf: operation ? undefined : retriesOf,
     };
 
-    async function planOne(letter: StoredLetter): Promise<Plan | Refused> {
+    async function planOne(letter: StoredLetter, moves: number): Promise<Plan | Refused> {
       if (!belongsTo(letter, origin)) return { refusal: fromElsewhere(kind.name) };
-      if (operation?.hasTarget) letter.sendTo = backlog.queue;
+      if (operation?.hasTarget === true || (moves >= MAX_MOVES && typeof options.returnTo === 'function'))
+        letter.sendTo = backlog.queue;
       const plan = await planReturn(letter, { ...options, deadLetterQueue: readFrom(letter) }).catch(refusalOfError);
       // The exemption may be newer than the retry, or only `returnTo` may have named this queue.
       return !operation && 'route' in plan && isExempt(plan.route.queue) ? { refusal: WHY_NOT_RETRIED.exempt } : plan;
@@ -91,7 +95,7 @@ export function createBatchPlanner(read: ReadQueue, rabbitmq: BrokerSettings, po
     const batch: PlannedBatch = { planned: [], refusals: [], waiting: [], obstacle: undefined };
     for (const send of sends) {
       const { letter } = send;
-      const plan = letter ? await planOne(letter) : { refusal: 'its content has been deleted' };
+      const plan = letter ? await planOne(letter, send.moves) : { refusal: 'its content has been deleted' };
       if (!('refusal' in plan)) {
         if (letter) batch.planned.push({ ...send, letter, plan });
         continue;

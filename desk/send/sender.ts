@@ -9,7 +9,7 @@ import { rememberingAll } from '../../runtime/remembering.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import type { DeskContext } from '../context.ts';
 import { type Backlog, readBacklogs } from '../store/due-sends.ts';
-import { createBatchSender, LONGEST_RATE_WAIT, type Memory, type Next } from './batch.ts';
+import { createBatchSender, type LargeTurn, LONGEST_RATE_WAIT, type Memory, type Next } from './batch.ts';
 import { noteWait } from './waits.ts';
 
 /** How often to look for due sends, in milliseconds. */
@@ -42,10 +42,12 @@ export function senderTask(context: DeskContext): Task & { hasWork: () => Promis
   const running = new Set<Promise<unknown>>();
   const senders = new Map<string, ReturnType<typeof createBatchSender>>();
   const limitOf = rememberingAll((_name: string) => pLimit(AT_ONCE));
+  const ofLargeLetters = { retries: pLimit(1), redrives: pLimit(1) };
+  const inLargeTurn: LargeTurn = ({ operation }, work) => ofLargeLetters[operation ? 'redrives' : 'retries'](work);
   let hasConsumed = false;
 
   function senderOf(kind: AnyKind) {
-    const sender = senders.get(kind.name) ?? createBatchSender(kind, context);
+    const sender = senders.get(kind.name) ?? createBatchSender(kind, context, inLargeTurn);
     senders.set(kind.name, sender);
     return sender;
   }
@@ -58,7 +60,7 @@ export function senderTask(context: DeskContext): Task & { hasWork: () => Promis
       const mayContinue = () =>
         !stop.aborted &&
         !lost.aborted &&
-        context.isConsuming() &&
+        (context.isConsuming() || backlog.operation?.isCanceled === true) &&
         (inTurn.pendingCount === 0 || performance.now() < until);
       while (mayContinue()) {
         const next = await senderOf(kind).send(backlog, turn);
@@ -111,10 +113,12 @@ export function senderTask(context: DeskContext): Task & { hasWork: () => Promis
     for (const { kind, backlog } of due) {
       const turn = turns.get(keyOf(backlog)) ?? { isRunning: false, notBefore: 0, failures: 0, sightings: 0 };
       turns.set(keyOf(backlog), turn);
-      if (turn.isRunning || paused.has(context.lanes.of(kind.name))) continue;
-      if (!context.isConsuming()) await noteWait(pool, kind, backlog, backlog.waitsFor ?? IN_OUTAGE);
-      // A cancellation needs no broker, so it does not wait for the backoff.
-      else if (performance.now() >= turn.notBefore || backlog.operation?.isCanceled) start(kind, backlog, turn);
+      if (turn.isRunning) continue;
+      // A cancellation sends nothing, so it waits neither for the broker nor for the end of a pause.
+      if (backlog.operation?.isCanceled) start(kind, backlog, turn);
+      else if (paused.has(context.lanes.of(kind.name))) continue;
+      else if (!context.isConsuming()) await noteWait(pool, kind, backlog, backlog.waitsFor ?? IN_OUTAGE);
+      else if (performance.now() >= turn.notBefore) start(kind, backlog, turn);
     }
     const waits = backlogs.map(dueIn).filter((wait) => wait > 0);
     return { nextIn: waits.reduce((shortest, wait) => Math.min(shortest, Math.ceil(wait)), INTERVAL) };

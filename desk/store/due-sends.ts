@@ -51,6 +51,8 @@ export interface Backlog {
   dueIn: number;
   /** This is what we show as the reason why it waits. */
   waitsFor: string | null;
+  /** How long it has been waiting for that, in milliseconds. A pause does not count. */
+  hasWaited: number;
   /** Null for retries. */
   operation: {
     id: string;
@@ -78,6 +80,7 @@ const BACKLOGS = `
     select next.* from firsts f cross join lateral (${firstAfter(`(${OPERATION}, queue, ${RANK}) > (f.operation, f.queue, f.rank)`)}) next
   )
   select q.kind, q.id as "queueId", q.name as queue, case when o.id is null then q.retries_wait_for else o.waits_for end as "waitsFor",
+         coalesce(date_part('epoch', now() - case when o.id is null then q.retries_wait_since when o.waits_for is not null then o.waits_since end), 0) * 1000 as "hasWaited",
          date_part('epoch', greatest(b.due_at, case when o.state <> 'cancelled' then o.next_send_at end) - now()) * 1000 as "dueIn",
          case when b.operation <> '${NO_OPERATION}' then json_build_object(
            'id', b.operation, 'isCanceled', (o.state <> 'cancelled') is not true, 'isCanary', o.max_dead_share is not null, 'rate', o.rate,
@@ -101,6 +104,7 @@ export interface DueSend extends SendKey {
   /** A send that is still `sending` may already have been published. */
   state: 'due' | 'sending';
   repeats: number;
+  moves: number;
   /** How long it has been due, in milliseconds. */
   age: number;
   /** Undefined if its content is gone. */
@@ -109,28 +113,38 @@ export interface DueSend extends SendKey {
 
 const NEXT_SENDS = `
   with due as materialized (
-    select message_id, cycle, origin, state, repeats, due_at, ${RANK} as rank from ingestion.letter_sends
+    select message_id, cycle, origin, state, repeats, moves, due_at, ${RANK} as rank from ingestion.letter_sends
      where ${IS_UNSENT} and ${OPERATION} = $1 and queue = $2 and due_at <= now() order by ${RANK}, due_at limit $3
   ), sized as materialized (
     select s.*, row_number() over in_order as nth,
            sum((select ${LETTER_BYTES} from ingestion.letters l where message_id = s.message_id)) over in_order as bytes
       from due s window in_order as (order by rank, due_at rows unbounded preceding)
   )
-  select s.message_id as "messageId", s.cycle, s.origin, s.state, s.repeats, date_part('epoch', now() - s.due_at) * 1000 as age,
-         m.source, m.attempt, ${LETTER_COLUMNS}
+  select s.message_id as "messageId", s.cycle, s.origin, s.state, s.repeats, s.moves, date_part('epoch', now() - s.due_at) * 1000 as age,
+         m.source, m.attempt, bytes > ${BATCH.bytes} as "isLarge", ${LETTER_COLUMNS}
     from sized s cross join lateral (select source, attempt from ingestion.messages where message_id = s.message_id limit 1) m
-         left join lateral (select * from ingestion.letters where message_id = s.message_id and body is not null limit 1) l on true
+         left join lateral (
+           select * from ingestion.letters where message_id = s.message_id and body is not null and (bytes <= ${BATCH.bytes} or $4) limit 1) l on true
    where nth = 1 or coalesce(bytes, 0) <= ${BATCH.bytes} order by nth`;
 
-/** Reads the next sends of a backlog with their letters. The batch is also bounded in bytes, but has at least one send if any is due. */
-export async function readDueSends(database: Database, backlog: Backlog, limit: number): Promise<DueSend[]> {
-  type Row = Omit<DueSend, 'letter'> & (LetterRow | { body: null });
-  const values = [backlog.operation?.id ?? NO_OPERATION, backlog.queueId, limit];
+/**
+ * Reads the next sends of a backlog with their letters. The batch is also bounded in bytes. If the first letter alone is larger than that,
+ * it is only read with `mayBeLarge`.
+ */
+export async function readDueSends(
+  database: Database,
+  backlog: Backlog,
+  limit: number,
+  mayBeLarge: boolean,
+): Promise<DueSend[] | 'large letter'> {
+  type Row = Omit<DueSend, 'letter'> & { isLarge: boolean | null } & (LetterRow | { body: null });
+  const values = [backlog.operation?.id ?? NO_OPERATION, backlog.queueId, limit, mayBeLarge];
   const rows = await rowsOf<Row>(database, { name: 'read_due_sends', text: NEXT_SENDS, values });
+  if (rows[0]?.isLarge && !mayBeLarge) return 'large letter';
   return rows.map((row) => {
-    const { messageId, cycle, origin, source, attempt, state, repeats, age } = row;
+    const { messageId, cycle, origin, source, attempt, state, repeats, moves, age } = row;
     const letter = row.body ? letterOfRow(row) : undefined;
-    return { messageId, cycle, origin, source, attempt, state, repeats, age, letter };
+    return { messageId, cycle, origin, source, attempt, state, repeats, moves, age, letter };
   });
 }
 
@@ -164,7 +178,7 @@ const MOVES = bulkOf<AsRead & { queueId: number }>({ ...AS_READ, queue: ['int4',
 /** Moves sends to the backlogs of the queues that their plans lead to. */
 export async function moveSends(database: Database, sends: readonly (AsRead & { queueId: number })[]): Promise<void> {
   if (sends.length === 0) return;
-  const text = `update ingestion.letter_sends s set queue = i.queue from ${MOVES.unnest()} where ${IS_AS_READ}`;
+  const text = `update ingestion.letter_sends s set queue = i.queue, moves = least(s.moves + 1, 32767) from ${MOVES.unnest()} where ${IS_AS_READ}`;
   await database.query(text, MOVES.values(sends.toSorted(byMessageId)));
 }
 
@@ -212,7 +226,7 @@ export async function claimSends<Some extends Claim>(
   sends: readonly Some[],
 ): Promise<Some[]> {
   const values = [operation, lane, ...CLAIMS.values(sends.toSorted(byMessageId))];
-  const rows = await rowsOf<[string]>(database, { name: 'claim_sends', rowMode: 'array', text: CLAIM, values });
+  const rows = await rowsOf<[string]>(database, { rowMode: 'array', text: CLAIM, values });
   const claimed = new Set(rows.flat());
   return sends.filter(({ messageId }) => claimed.has(messageId));
 }
@@ -231,7 +245,7 @@ const CONFIRM = `
 export async function confirmSends(database: Database, sends: readonly SendKey[], isChosen: boolean): Promise<void> {
   if (sends.length === 0) return;
   const values = [isChosen, ...KEYS.values(sends.toSorted(byMessageId))];
-  await database.query({ name: 'confirm_sends', text: CONFIRM, values });
+  await database.query(CONFIRM, values);
 }
 
 const WITHDRAWN = bulkOf(AS_READ);

@@ -1,7 +1,7 @@
 // Finds the letters that a delivery may repeat, by their IDs and their hashes. Only a letter whose cycle is above 0 has been sent, or is
 // about to be.
 import { bulkOf } from '../../db/bulk.ts';
-import { IS_GIVEN_BACK, IS_UNSENT } from '../../db/destination/dead-letters/letters-sql.ts';
+import { IS_GIVEN_BACK, IS_UNSENT, NO_OPERATION, OPERATION } from '../../db/destination/dead-letters/letters-sql.ts';
 import { type Database, rowsOf } from '../../db/pool.ts';
 import type { MessageState } from '../../messages/message.ts';
 import type { LetterHashes, Route } from '../letter.ts';
@@ -16,18 +16,30 @@ export const SINCE_RECENT = `now() - interval '${RECENT} ms'`;
 const COMMON = 200;
 
 /**
- * Returns SQL for the IDs of the letters that meet a condition on their hashes. If there are too many, it returns some of them, and up to
- * `limit` more whose send is unfinished or recent.
+ * Returns SQL for the IDs of the letters that meet a condition on their hashes. If there are too many, it returns some of them, and also
+ * those that it finds among certain sends. Each of `sends` is a condition, followed by an order and a limit.
  */
-const lettersWith = (condition: string, limit: string) => `(
-  with first_ones as materialized (select message_id from ingestion.letters where ${condition} limit ${COMMON})
-  table first_ones
-  union
-  (select message_id from ingestion.letter_sends s
-    where (select count(*) from first_ones) = ${COMMON}
-      and (${IS_UNSENT} or ${IS_OPEN} or state = 'unknown'
-           or origin = 'retry' and started_at is not null and coalesce(delivered_at, started_at) > ${SINCE_RECENT})
-      and (select ${condition} from ingestion.letters where message_id = s.message_id) limit ${limit}))`;
+function lettersWith(condition: string, sends: readonly string[]): string {
+  const amongSends = sends.map(
+    (rest) => `(select message_id from ingestion.letter_sends s where (select count(*) from first_ones) = ${COMMON}
+                   and (select ${condition} from ingestion.letters where message_id = s.message_id) and ${rest})`,
+  );
+  return `(with first_ones as materialized (select message_id from ingestion.letters where ${condition} limit ${COMMON})
+           table first_ones union ${amongSends.join(' union ')})`;
+}
+
+/** These sends have left us, and we don't know their outcome. */
+const IS_OUT = `(state = 'sending' and origin <> 'return' or ${IS_OPEN} or state = 'unknown')`;
+const outUpTo = (deliveries: string) => [`${IS_OUT} limit 2 * cardinality(${deliveries}::uuid[])`];
+
+/** A letter that its service has published again has one of these sends. */
+const RECENT_SENDS = [
+  `${IS_OUT} order by cycle desc limit 500`,
+  `origin = 'retry' and started_at is not null and coalesce(delivered_at, started_at) > ${SINCE_RECENT} and state = 'not_seen_again'
+   order by cycle desc limit 500`,
+];
+/** The twin of a letter may still wait for its retry. */
+const UNSENT_RETRIES = `${IS_UNSENT} and ${OPERATION} = '${NO_OPERATION}' limit 500`;
 
 /** Joins the last send that has left us to `messages m`, as `s`. */
 const LAST_SEND = `left join lateral (
@@ -60,13 +72,13 @@ const KNOWN_LETTERS = `
     from (select unnest($2::uuid[]) as message_id, false as must_be_open
           union
           select message_id, false from (select distinct * from unnest($3::uuid[], $4::uuid[])) as i (id, body_of)
-           cross join lateral ${lettersWith('id_hash = i.id and body_hash = i.body_of', '2 * cardinality($3::uuid[])')} alike
+           cross join lateral ${lettersWith('id_hash = i.id and body_hash = i.body_of', outUpTo('$3'))} alike
           union
           select message_id, true from (select distinct unnest($5::uuid[])) as i (id)
-           cross join lateral ${lettersWith('id_hash = i.id', '2 * cardinality($6::uuid[])')} by_id
+           cross join lateral ${lettersWith('id_hash = i.id', outUpTo('$6'))} by_id
           union
           select message_id, true from (select distinct unnest($6::uuid[])) as i (body_of)
-           cross join lateral ${lettersWith('body_hash = i.body_of', '2 * cardinality($6::uuid[])')} by_body) found
+           cross join lateral ${lettersWith('body_hash = i.body_of', outUpTo('$6'))} by_body) found
    cross join lateral (select * from ingestion.messages where message_id = found.message_id and cycle > 0 limit 1) m
    cross join lateral (select * from ingestion.letters where message_id = m.message_id limit 1) l
    ${LAST_SEND}
@@ -131,7 +143,7 @@ const LOOKALIKES = `
      select distinct on (m.kind, "isOut") m.message_id as "messageId", m.kind, m.cycle, m.operation is not null as "isOfOperator",
             m.cycle = ${SENT_CYCLE} and m.state in ('waiting', 'stored') as "isOut",
             bool_or(m.state = 'waiting' and l.id_hash = i.id and l.body_hash = coalesce(i.body_of, l.body_hash)) over (partition by m.kind) is true as "hasTwin"
-       from (${lettersWith('body_hash = i.body_of', '500')} union ${lettersWith('id_hash = i.id', '500')}) found
+       from (${lettersWith('body_hash = i.body_of', RECENT_SENDS)} union ${lettersWith('id_hash = i.id', [...RECENT_SENDS, UNSENT_RETRIES])}) found
       cross join lateral (select * from ingestion.messages where message_id = found.message_id and cycle > 0 limit 1) m
       cross join lateral (select * from ingestion.letters where message_id = m.message_id limit 1) l
       ${LAST_SEND}

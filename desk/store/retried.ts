@@ -83,10 +83,12 @@ const NOTABLE_WAIT = '3 s';
 export async function readWaitingRetries(database: Database): Promise<WaitingRetries[]> {
   const rows = await rowsOf<WaitingRetries>(
     database,
-    `select kind, name as queue, retries_wait_for as "waitsFor", retries_wait_since as since from ingestion.queues q
-      where retries_wait_since < now() - interval '${NOTABLE_WAIT}'
-        and exists (select from ingestion.letter_sends where ${IS_UNSENT} and ${OPERATION} = '${NO_OPERATION}' and queue = q.id and due_at <= now())
-      order by 1, 2`,
+    // The columns of a queue are left over from earlier retries if those were canceled while they waited.
+    `select kind, name as queue, retries_wait_for as "waitsFor", since from ingestion.queues q
+      cross join lateral (
+        select greatest(retries_wait_since, due_at) as since from ingestion.letter_sends
+         where ${IS_UNSENT} and ${OPERATION} = '${NO_OPERATION}' and queue = q.id and due_at < now() - interval '${NOTABLE_WAIT}' limit 1) s
+      where retries_wait_since < now() - interval '${NOTABLE_WAIT}' order by 1, 2`,
   );
   return rows.map((row) => ({ ...row, queue: decodeQueue(row.queue) }));
 }

@@ -82,7 +82,8 @@ async function writeTexts(database: Database, text: string, id: string | number,
 export const noteWaitForQueue = (database: Database, operation: string, queue: string, reason: string | undefined) =>
   writeTexts(
     database,
-    `update ingestion.operations set waits_for = $3, waits_for_queue = $2
+    `update ingestion.operations set waits_for = $3, waits_for_queue = $2,
+            waits_since = coalesce(case when waits_for is not null then waits_since end, now())
       where id = $1 and waits_for is distinct from $3 and ($3 is not null or waits_for_queue = $2)`,
     operation,
     [queue, reason],

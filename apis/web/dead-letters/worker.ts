@@ -59,11 +59,12 @@ function operationsTask(context: WorkerContext): Task {
   const { pool, metrics, logger, stop } = context;
   const working = new Map<string, Promise<unknown>>();
   let running: string[] = [];
+  const handedOver = new Set<string>();
   // Operations take turns in FIFO order.
   const inTurn = pLimit(AT_ONCE);
   const visit = (id: string): Promise<unknown> => {
     const work = async () =>
-      (await hasWork(poolFor(pool, 'lock'), id)) &&
+      (await hasWork(poolFor(pool, 'lock'), id, handedOver)) &&
       withLock(pool, `operation ${id}`, (lock) => workAt(lock, id, context));
     const visiting = retry(() => inTurn(async () => stop.aborted || work()), {
       stop,
@@ -83,19 +84,24 @@ function operationsTask(context: WorkerContext): Task {
     async runOnce() {
       running = await readRunning(pool, MAX_RUNNING);
       metrics.operations.set(running.length);
+      for (const id of handedOver) if (!running.includes(id)) handedOver.delete(id);
       for (const id of running) if (!working.has(id)) working.set(id, visit(id));
     },
     close: () => Promise.all(working.values()),
   };
 }
 
-/** False while a canary waits for outcomes, or while only the sender has work left. Both can take hours. */
-async function hasWork(pool: Pool, id: string): Promise<boolean> {
+/**
+ * Resolves with false while a canary waits for outcomes, or while only the sender has work left. Both can take hours. `handedOver` collects
+ * the operations that have taken all their letters, because finding that out can mean a long scan.
+ */
+async function hasWork(pool: Pool, id: string, handedOver = new Set<string>()): Promise<boolean> {
   const operation = await readOperation(pool, id);
   if (operation?.state !== 'running') return false;
   if (leftOfCanary(operation) <= 0) return (await countBlockedInStep(pool, operation)) !== undefined;
   if (operation.underWay === 0 || !(await hasUnsent(pool, id))) return true;
-  return (await readNextLetters(pool, operation, 1, STEP_BYTES)).length > 0;
+  if (!handedOver.has(id) && (await readNextLetters(pool, operation, 1, STEP_BYTES)).length === 0) handedOver.add(id);
+  return !handedOver.has(id);
 }
 
 /** Runs an operation for one time slice. If the process crashes, the sweeper publishes the missing tickets. */

@@ -12,6 +12,8 @@ $$;
 -- Deletes the send of a waiting letter, which the caller has locked. Returns false if the sender has already claimed it.
 create or replace function ingestion.cancel_send(m ingestion.messages) returns boolean language plpgsql as $$
 begin
+  -- Without this lock, the sender could withdraw its claim between the next two statements.
+  perform from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle for update;
   delete from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle and origin <> 'return' and state = 'due';
   return found or not ingestion.is_sent_letter(m);
 end

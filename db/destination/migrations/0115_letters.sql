@@ -8,6 +8,8 @@ drop index ingestion.letter_sends_open, ingestion.letter_sends_of_retries, inges
 
 -- The earliest time at which the sender may claim more letters of an operation that has a rate.
 alter table ingestion.operations add next_send_at timestamptz;
+-- Since when its letters have had to wait for a queue. It only counts while `waits_for` is set.
+alter table ingestion.operations add waits_since timestamptz;
 
 -- Has a row for each queue that a letter has come from or goes to. Rows are never deleted, so processes can cache the IDs.
 create table ingestion.queues (
@@ -127,6 +129,8 @@ create table ingestion.letter_sends (
   canary_detour     integer,
   -- How often we have published it again, because a crash or a lost connection had hidden the broker's answer.
   repeats           smallint not null default 0,
+  -- How often the sender has corrected its queue.
+  moves             smallint not null default 0,
   -- Set if a new letter resembles this one, so that its service has probably published it again after a failure.
   seems_republished boolean,
   -- `retry`, `redrive` or `return`. `messages/letter-facts.ts` describes these, and the states.
