@@ -159,3 +159,37 @@ export const copyLetter = (desk: Pick<FormerDesk, 'query'>, id: string, copies: 
      insert into ingestion.messages select copy.* from ingestion.messages m, ids, jsonb_populate_record(m, id) copy where m.message_id = $1`,
     [id, copies],
   );
+
+const nameOf = (column: string) => `(select name from ingestion.queues where id = ${column}) as ${column}`;
+
+/** Lets each test describe its letter while the file loads. `addAll` stores them, and the functions of each letter read its new rows. */
+export function collectLetters(desk: FormerDesk) {
+  const formers = new Map<{ id: string }, Former>();
+  function given(former: Former) {
+    const select = (text: string) => desk.query(text, [letter.id]);
+    const letter = {
+      id: '',
+      row: async () => (await select('select * from ingestion.messages where message_id = $1'))[0],
+      content: async () =>
+        (
+          await select(
+            `select *, ${nameOf('read_from')}, ${nameOf('returns_to')}, ${nameOf('chosen_queue')} from ingestion.letters where message_id = $1`,
+          )
+        )[0],
+      deaths: () => select('select * from ingestion.letter_deaths where message_id = $1 order by cycle'),
+      sends: () =>
+        select(
+          `select *, ${nameOf('queue')}, ${nameOf('dead_letter_queue')} from ingestion.letter_sends where message_id = $1 order by cycle`,
+        ),
+      edits: () => select(`select *, ${nameOf('edited_queue')} from ingestion.letter_edits where message_id = $1`),
+      oldBody: async () => (await select('select body from ingestion.message_bodies where message_id = $1'))[0]?.body,
+    };
+    formers.set(letter, former);
+    return letter;
+  }
+
+  async function addAll(): Promise<void> {
+    for (const [letter, former] of formers) letter.id = await desk.add(former);
+  }
+  return { given, addAll };
+}

@@ -171,7 +171,9 @@ test.skipIf(NO_POOLER)(`two processes behind a pooler move each letter once${NO_
 test('in LATIN1, only the texts that the encoding lacks are escaped', async () => {
   const name = `test_${randomUUID().replaceAll('-', '')}`;
   await queryOnce(postgresUrl(), `create database ${name} encoding 'LATIN1' locale 'C' template template0`);
-  const drop = async () => void (await queryOnce(postgresUrl(), `drop database ${name} with (force)`));
+  const drop = async () => {
+    await queryOnce(postgresUrl(), `drop database ${name} with (force)`);
+  };
   const url = Object.assign(new URL(postgresUrl()), { pathname: name }).href;
   const desk = await createFormerDesk(() => Promise.resolve({ url, drop }));
   onTestFinished(desk.remove);

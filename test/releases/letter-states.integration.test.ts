@@ -7,11 +7,11 @@ import { causeKey } from '../../messages/cause.ts';
 import {
   at,
   BROKEN_RULES,
+  collectLetters,
   createFormerDesk,
   deadOf,
   envelopeOf,
   failureOf,
-  type Former,
   KIND,
   PROPERTIES,
   STORED,
@@ -21,15 +21,13 @@ import {
 const desk = await createFormerDesk();
 afterAll(desk.remove);
 
-const CONFIG = randomUUID();
-const formers = new Map<{ id?: string }, Former>();
+const { given, addAll } = collectLetters(desk);
 beforeAll(async () => {
-  for (const [letter, former] of formers) letter.id = await desk.add(former);
-  const [scheduled, job] = [retrying.id, sentToUs.id];
-  for (const message_id of [scheduled, job]) await desk.insert('arrivals', { lane: KIND, message_id });
+  await addAll();
+  for (const message_id of [retrying.id, sentToUs.id]) await desk.insert('arrivals', { lane: KIND, message_id });
   await desk.insert('line', { message_id: redriven.id, lane: KIND, group_key: 'billing' });
   await desk.insert('groups', { lane: KIND, key: 'billing', held_since: at(3), held_for: 'queue billing' });
-  await desk.insert('unrecorded', { message_id: scheduled, cycle: 2, attempt: 1, ended_at: at(12), due_at: at(30) });
+  await desk.insert('unrecorded', { message_id: retrying.id, cycle: 2, attempt: 1, ended_at: at(12), due_at: at(30) });
   await desk.insert('watermarks', {
     kind: KIND,
     queue: 'r%C3%BCck',
@@ -48,35 +46,12 @@ beforeAll(async () => {
     dead_letter_queue: '',
   };
   await desk.insert('letter_sends', { ...send, message_id: randomUUID() });
-  await desk.insert('configs', { id: CONFIG, summary: '{"kinds":[{"name":"dead-letters","checksHazards":true}]}' });
+  await desk.insert('configs', {
+    id: randomUUID(),
+    summary: '{"kinds":[{"name":"dead-letters","checksHazards":true}]}',
+  });
   await prepareDestination(desk.url, new Map(), pino({ level: 'silent' }));
 });
-
-const nameOf = (column: string) => `(select name from ingestion.queues where id = ${column}) as ${column}`;
-
-/** Adds a letter before the migration. The functions of the result read its new rows. */
-function given(former: Former) {
-  const select = (text: string) => desk.query(text, [letter.id]);
-  const letter = {
-    id: '',
-    row: async () => (await select('select * from ingestion.messages where message_id = $1'))[0],
-    content: async () =>
-      (
-        await select(
-          `select *, ${nameOf('read_from')}, ${nameOf('returns_to')}, ${nameOf('chosen_queue')} from ingestion.letters where message_id = $1`,
-        )
-      )[0],
-    deaths: () => select('select * from ingestion.letter_deaths where message_id = $1 order by cycle'),
-    sends: () =>
-      select(
-        `select *, ${nameOf('queue')}, ${nameOf('dead_letter_queue')} from ingestion.letter_sends where message_id = $1 order by cycle`,
-      ),
-    edits: () => select(`select *, ${nameOf('edited_queue')} from ingestion.letter_edits where message_id = $1`),
-    oldBody: async () => (await select('select body from ingestion.message_bodies where message_id = $1'))[0]?.body,
-  };
-  formers.set(letter, former);
-  return letter;
-}
 
 const REDRIVEN = { message: { ...WAITING, cycle: 1 }, acts: [{}] };
 const SENT = {
@@ -120,7 +95,7 @@ test('a send whose letter is gone is dropped', async () => {
 });
 
 test('a stored config still says which kinds hold dead letters', async () => {
-  expect(await desk.query('select summary::json from ingestion.configs where id = $1', [CONFIG])).toEqual([
+  expect(await desk.query(`select summary::json from ingestion.configs where summary like '%dead-letters%'`)).toEqual([
     { summary: { kinds: [{ name: 'dead-letters', sendsBack: true }] } },
   ]);
 });
