@@ -328,7 +328,7 @@ CREATE TABLE ingestion.matched_patterns (
 
 CREATE TABLE ingestion.message_bodies (
   message_id uuid NOT NULL, traceparent text, body bytea NOT NULL, progress json, is_received boolean,
-  kept_cycle integer, late_attempt_at timestamp with time zone, life bigint,
+  kept_cycle integer, kept_until timestamp with time zone, late_attempt_at timestamp with time zone, life bigint,
   CONSTRAINT message_bodies_pkey PRIMARY KEY (message_id)
 );
 
