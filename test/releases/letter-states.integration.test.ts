@@ -21,6 +21,7 @@ import {
 const desk = await createFormerDesk();
 afterAll(desk.remove);
 
+const ORPHAN = { sends: [{ state: 'watching' }] };
 const { given, addAll } = collectLetters(desk);
 beforeAll(async () => {
   await addAll();
@@ -36,16 +37,7 @@ beforeAll(async () => {
     delivered: 5,
     fetched: 6,
   });
-  const send = {
-    cycle: 1,
-    attempt: 0,
-    origin: 'redrive',
-    state: 'watching',
-    kind: KIND,
-    queue: '',
-    dead_letter_queue: '',
-  };
-  await desk.insert('letter_sends', { ...send, message_id: randomUUID() });
+  await desk.query('delete from ingestion.messages where message_id = $1', [await desk.add(ORPHAN)]);
   await desk.insert('configs', {
     id: randomUUID(),
     summary: '{"kinds":[{"name":"dead-letters","checksHazards":true}]}',
