@@ -107,7 +107,7 @@ export async function readPreviews(
       await pace();
       const kind = showingOf(kinds, kindsById.get(letter.messageId) ?? '');
       previews.set(letter.messageId, previewOf(viewOfLetter(kind, letter)));
-      bytes += letter.body.length;
+      bytes += letter.body.length + letter.rawProperties.length;
     }
     if (bytes >= PREVIEWED.all) break;
   }

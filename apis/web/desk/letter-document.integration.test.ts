@@ -41,28 +41,28 @@ async function setUp(
       queues: { readyIn: () => Promise.resolve(0) },
     }),
   );
-  const { messageId: id } = await insertLetter(pool, kind, { body, headers: { tenant: 'acme' } });
+  const { messageId: id, rawProperties } = await insertLetter(pool, kind, { body, headers: { tenant: 'acme' } });
   const get = (part = '') => app.inject(`/v0/dead-letters/${id}${part}`);
   const exported = async () =>
     (await app.inject(`/v0/dead-letters/export?message_id=${id}`)).json<ExportPage>().dead_letters[0];
-  return { id, get, exported };
+  return { id, get, exported, size: Buffer.byteLength(body) + rawProperties.length };
 }
 
 test('the document of a letter has its data as it was written, and its bytes in Base64', async () => {
-  const { id, get, exported } = await setUp(BODY);
+  const { id, get, exported, size } = await setUp(BODY);
   const { body: document } = await get('/body');
   expect(document).toContain(`"data":${BODY}`);
   expect(JSON.parse(document)).toMatchObject({
     message_id: id,
     received: { queue: 'billing.dlq', headers: { tenant: 'acme' }, death: { queue: 'billing' }, bytes: btoa(BODY) },
   });
-  expect(await exported()).toMatchObject({ body: { text: document }, body_bytes: BODY.length });
+  expect(await exported()).toMatchObject({ body: { text: document }, body_bytes: size });
 });
 
 test('an export leaves out a large letter, which can still be downloaded', async () => {
   const body = Buffer.alloc(MAX_SHOWN_BYTES + 1, 0xff);
-  const { get, exported } = await setUp(body);
-  expect(await exported()).toMatchObject({ body: null, body_bytes: body.length });
+  const { get, exported, size } = await setUp(body);
+  expect(await exported()).toMatchObject({ body: null, body_bytes: size });
   expect((await get('/original')).rawPayload.equals(body)).toBe(true);
 });
 

@@ -11,7 +11,7 @@ interface LetterBody {
 
 /**
  * Reads bodies and error stacks in the given order, stopping once the bodies total `bytes.all`. Omits any body larger than `bytes.each`.
- * The body of another program's letter counts toward the total, but only its size is returned.
+ * Another program's letter counts toward the total with its body and its properties, but only that size is returned.
  */
 export const readLetterBodies = (
   pool: Pool,
@@ -24,7 +24,7 @@ export const readLetterBodies = (
             (select body from ingestion.message_bodies b where b.message_id = s.message_id and size <= $2) as body
        from (select *, sum(size) filter (where size <= $2) over (order by place rows between unbounded preceding and 1 preceding) as before
                from (select i.*, coalesce((select octet_length(body) from ingestion.message_bodies b where b.message_id = i.message_id),
-                                          (select octet_length(body) from ingestion.letters l where l.message_id = i.message_id)) as size
+                                          (select octet_length(body) + octet_length(properties) from ingestion.letters l where l.message_id = i.message_id)) as size
                        from unnest($1::uuid[]) with ordinality as i (message_id, place) offset 0) sized) s
       where coalesce(before, 0) < $3 order by place`,
     [messageIds, bytes.each, bytes.all],
