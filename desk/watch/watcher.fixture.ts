@@ -90,7 +90,8 @@ export async function startWatchedSystem(
     },
     untilTotalDelivered: (count: number) =>
       eventually(async () => expect(await valueOf(`select delivered::int from ${WATERMARK}`)).toBe(count)),
-    blockWatcher: () => holdLocks('begin; lock ingestion.letter_readers'),
+    blockWatcher: () =>
+      holdLocks('begin; set local idle_in_transaction_session_timeout = 0; lock ingestion.letter_readers'),
     /** Keeps the reader from storing the letter `blocker`, and so all letters behind it, until the returned function is called. */
     async blockReader() {
       const release = await holdLocks(`
