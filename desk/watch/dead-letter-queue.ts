@@ -9,9 +9,10 @@ import type { Survey } from '../../rabbitmq/survey.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import type { Counted } from '../send/depth.ts';
 import type { Exposure } from '../store/watches.ts';
-import { forgetTotals, noteStopped, READER_TIMEOUT, saveWatermark, type Watermark } from '../store/watermarks.ts';
+import { forgetTotals, noteStopped, saveWatermark, type Watermark } from '../store/watermarks.ts';
 import { changeInGap, exposedToOutage, type Gap, hasResetTotals } from './exposure.ts';
 import { LONGEST_GAP, type Presence } from './presence.ts';
+import { COUNT_LASTS } from './reporting.ts';
 import { advance, type Candidate, confirm, NO_PROGRESS } from './watermark.ts';
 
 /** The findings of one round of the watcher. Their times are on the database's clock. */
@@ -158,11 +159,11 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     const held = tally.held();
     // If the broker refuses to count, only an idle reader shows that the queue is empty.
     const waiting = (ready ?? (held > 0 ? Infinity : 0)) + held;
-    progress = advance(progress, { at, waiting, gone: tally.stored });
+    // Only a checkpoint that this count passes is a candidate. An older watermark may rest on deliveries that have since returned.
+    progress = advance({ ...progress, watermark: -Infinity }, { at, waiting, gone: tally.stored });
     const reached = { watermark: progress.watermark, reachedAt: timeOf(performance.now()) };
-    // A reader that has timed out since may have returned its deliveries to the queue.
-    const recent = candidates.filter((one) => one.reachedAt > now - READER_TIMEOUT / 2);
-    const confirmed = confirm([...recent, reached], othersStoredUntil);
+    const recent = candidates.filter((one) => one.reachedAt > now - COUNT_LASTS);
+    const confirmed = confirm(reached.watermark > -Infinity ? [...recent, reached] : recent, othersStoredUntil);
     candidates = confirmed.candidates;
     return confirmed.watermark;
   }

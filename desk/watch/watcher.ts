@@ -1,10 +1,9 @@
 // Ends the sends of a kind on evidence: their queue has delivered them, the `watch` time has passed, and we have read their dead-letter
 // queue up to then. Each consumer of the kind runs this task. They need no lock, because each statement only acts on what its caller has seen.
-import { randomUUID } from 'node:crypto';
 import type { DeskContext } from '../context.ts';
 import { noteWaitForQueue } from '../store/sends.ts';
 import { AT_ONCE, endWatches, markDelivered, markFinished, type OpenWatch, readOpenWatches } from '../store/watches.ts';
-import { NO_WATERMARK, READER_TIMEOUT, readWatermarks, removeReader, reportReader } from '../store/watermarks.ts';
+import { NO_WATERMARK, readWatermarks } from '../store/watermarks.ts';
 import { namesOf } from '../../messages/message-kind.ts';
 import { shownName } from '../../messages/virtual-hosts.ts';
 import { readUptimes } from '../../rabbitmq/uptimes.ts';
@@ -19,10 +18,10 @@ import { createCounting } from './counting.ts';
 import { followDeadLetterQueue, type Reading, type Round } from './dead-letter-queue.ts';
 import { FAIR_CHANCE, overdueAt, overdueSends, patientUntil } from './exposure.ts';
 import { createFinishedRecorder } from './finished.ts';
+import { createReporter } from './reporting.ts';
 import { deliveredUntil, finishedUntil, observe, type ServiceProgress, UNOBSERVED } from './service.ts';
 import { createGiveUp } from './unknown.ts';
 import { waitsOf } from './waits.ts';
-import { advance, NO_PROGRESS } from './watermark.ts';
 
 /** The pauses between two rounds with and without open sends, and how long a shutdown waits for the database. In milliseconds. */
 const INTERVAL = 400;
@@ -46,7 +45,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
   const counting = createCounting(read, rabbitmq, pool);
   const giveUp = createGiveUp(kind, context);
   const recordFinished = createFinishedRecorder(pool);
-  const reader = { id: randomUUID(), progress: NO_PROGRESS, reportedAt: -Infinity };
+  const reporter = createReporter(pool, kind.name, tallies);
   let deadLetterQueues = new Map<string, ReturnType<typeof followDeadLetterQueue>>();
   let services = new Map<string, ServiceProgress>();
   /** For each watch, the earliest time at which this process may give up on its overdue sends. */
@@ -54,14 +53,6 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
   let lastRoundAt = -Infinity;
   /** The operations for which this process has noted a wait, each with its queue. */
   let noted = new Map<string, string>();
-
-  /** Resolves with the time up to which the other consumers have stored their deliveries. */
-  async function report(now: number): Promise<number> {
-    const { held, stored } = tallies.total();
-    reader.progress = advance(reader.progress, { at: now, waiting: held, gone: stored });
-    reader.reportedAt = performance.now();
-    return reportReader(pool, kind.name, reader.id, reader.progress.watermark);
-  }
 
   /** A slow management API must not interrupt the counts, so only the first round waits for it. */
   async function currentSurvey(watches: readonly OpenWatch[], now: number) {
@@ -201,7 +192,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     services.clear();
     givesUpFrom.clear();
     await noteWaits([]);
-    if (performance.now() - reader.reportedAt > READER_TIMEOUT / 3) await report(now);
+    await reporter.rest(now);
   }
 
   async function runRound() {
@@ -211,7 +202,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
 
     const names = [...new Set(watches.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []))];
     counting.follow(names);
-    const othersStoredUntil = await report(now);
+    const othersStoredUntil = await reporter.report(now);
     const { survey, lastSurvey } = await currentSurvey(watches, now);
     const isDue = ({ queue, queued, delivered }: OpenWatch) =>
       queued ?? delivered ?? (survey?.hasStatistics && now - (services.get(queue)?.last?.at ?? 0) > IDLE_CHECK);
@@ -251,7 +242,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     runOnce: (stop) => (context.isConsuming() ? unlessAborted(runRound(), stop) : undefined),
     async close() {
       await inTime(counting.close(), LEAVE_TIMEOUT);
-      if (reader.reportedAt > -Infinity) await inTime(removeReader(pool, kind.name, reader.id), LEAVE_TIMEOUT);
+      await inTime(reporter.close(), LEAVE_TIMEOUT);
     },
   };
 }

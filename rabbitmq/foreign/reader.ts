@@ -47,7 +47,7 @@ export const queueInlet = (connection: BrokerConnection, queue: Name, options: I
     if (signal.aborted) return;
     const open = options.polls ? poll : options.keepsOrder ? subscribeInOrder : subscribe;
     const source: Source = await open(connection, queue, signal, options);
-    const { tally = { stored: 0, held: HOLDS_NOTHING } } = options;
+    const tally: Tally = options.tally ?? { stored: 0, held: HOLDS_NOTHING };
     tally.held = () => source.held().length + (source.inTransit?.() ?? 0);
     const acknowledge = (deliveries: readonly Message[]) => {
       source.acknowledge(deliveries);
@@ -62,7 +62,10 @@ export const queueInlet = (connection: BrokerConnection, queue: Name, options: I
         yield { size: deliveries.length, messages: () => deliveries, confirm, failure: source.failure };
       }
     } finally {
+      const returned = source.held().length;
+      tally.held = () => returned;
       await source.close();
+      if (returned > 0) tally.returnedAt = performance.now();
       tally.held = HOLDS_NOTHING;
     }
   },

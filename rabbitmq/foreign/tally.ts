@@ -7,6 +7,8 @@ export interface Tally {
   stored: number;
   /** The number of deliveries that have left the queue, and are not stored yet. */
   held: () => number;
+  /** The value of `performance.now()` at which the reader last returned deliveries to the queue. */
+  returnedAt?: number;
 }
 
 export const HOLDS_NOTHING = (): number => 0;
@@ -20,11 +22,12 @@ export function createTallies() {
       tallies.set(queue, tally);
       return tally;
     },
-    total(): { stored: number; held: number } {
-      const total = { stored: 0, held: 0 };
-      for (const { stored, held } of tallies.values()) {
+    total(): Record<'stored' | 'held' | 'returnedAt', number> {
+      const total = { stored: 0, held: 0, returnedAt: -Infinity };
+      for (const { stored, held, returnedAt = -Infinity } of tallies.values()) {
         total.stored += stored;
         total.held += held();
+        total.returnedAt = Math.max(total.returnedAt, returnedAt);
       }
       return total;
     },
