@@ -64,8 +64,17 @@ const startsWithProto = (bytes: Buffer, at: number): boolean =>
 
 /** Decodes any table that RabbitMQ accepts, and throws for others. */
 export const decodeTable = (table: Buffer, depth = 0): Record<string, unknown> =>
+  decodeEntries(splitTable(table), depth);
+
+const NOT_ASCII = /[\x80-\xff]/;
+
+/** Like `decodeTable`, for a table that is already split. */
+export const decodeEntries = (entries: readonly [string, Buffer][], depth = 0): Record<string, unknown> =>
   Object.fromEntries(
-    splitTable(table).map(([name, value]) => [Buffer.from(name, 'latin1').toString(), decodeValue(value, depth + 1)]),
+    entries.map(([name, value]) => [
+      NOT_ASCII.test(name) ? Buffer.from(name, 'latin1').toString() : name,
+      decodeValue(value, depth + 1),
+    ]),
   );
 
 function decodeValue(value: Buffer, depth: number): unknown {
@@ -88,8 +97,18 @@ export function withLength(size: 1 | 4, bytes: Buffer): Buffer {
 }
 
 /** The inverse of `splitTable`, with the table's length in front. Throws a `RangeError` if a name has more than 255 bytes. */
-export const joinTable = (entries: readonly [string, Buffer][]): Buffer =>
-  withLength(4, Buffer.concat(entries.flatMap(([name, value]) => [withLength(1, Buffer.from(name, 'latin1')), value])));
+export function joinTable(entries: readonly [string, Buffer][]): Buffer {
+  const size = entries.reduce((sum, [name, value]) => sum + 1 + name.length + value.length, 0);
+  const table = Buffer.allocUnsafe(4 + size);
+  let at = table.writeUInt32BE(size);
+  for (const [name, value] of entries) {
+    at = table.writeUInt8(name.length, at);
+    at += table.write(name, at, 'latin1');
+    table.set(value, at);
+    at += value.length;
+  }
+  return table;
+}
 
 /** Converts the name of a header to the form in which `splitTable` returns it. */
 export const wireNameOf = (name: string): string => Buffer.from(name).toString('latin1');

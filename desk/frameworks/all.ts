@@ -52,11 +52,19 @@ export function firstAnswer<Answer>(
   return undefined;
 }
 
-export const frameworksOf = (message: FailedMessage): Framework[] =>
-  FRAMEWORKS.filter(
+const frameworksOfMessages = new WeakMap<FailedMessage, readonly Framework[]>();
+
+/** Reading or sending a letter asks this many times, so the answer is cached. */
+export function frameworksOf(message: FailedMessage): readonly Framework[] {
+  const known = frameworksOfMessages.get(message);
+  if (known) return known;
+  const found = FRAMEWORKS.filter(
     (framework) =>
       framework === message.wrapper?.framework || firstAnswer([framework], ({ recognizes }) => recognizes?.(message)),
   );
+  frameworksOfMessages.set(message, found);
+  return found;
+}
 
 export const isDelayQueue = (name: string): boolean => FRAMEWORKS.some(({ delayQueues }) => delayQueues?.test(name));
 

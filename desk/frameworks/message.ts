@@ -1,7 +1,7 @@
 // Opens the wrappers into which some frameworks put a failed message. We store and give back the wrapper as we have read it, but show,
 // identify and send the message inside.
 import type { Metadata } from '../../messages/received.ts';
-import { decodeTable, joinTable, wireNameOf, wireNumberOf } from '../../rabbitmq/field-tables.ts';
+import { decodeEntries, wireNameOf, wireNumberOf } from '../../rabbitmq/field-tables.ts';
 import { joinProperties, type SplitProperties, splitProperties } from '../../rabbitmq/raw-properties.ts';
 import { plainHeaders } from '../../rabbitmq/foreign/headers.ts';
 import { firstAnswer, FRAMEWORKS } from './all.ts';
@@ -54,7 +54,7 @@ function opened(outer: FailedMessage, wrapper: NonNullable<FailedMessage['wrappe
   const { queue, exchange, routingKey } = outer;
   const metadata = {
     ...{ queue, exchange, routingKey },
-    headers: { ...plainHeaders(decodeTable(joinTable(headers).subarray(4))), ...outer.headers },
+    headers: { ...plainHeaders(decodeEntries(headers)), ...outer.headers },
     properties: Object.fromEntries(Object.entries(wrapper.properties).filter(isSet)),
   };
   return Object.assign(plainMessageOf(metadata, wrapper.body), { wrapper });

@@ -19,10 +19,12 @@ const FAILURE_KEY =
 const HAS_FAILED =
   /Symfony\\\\Component\\\\Messenger\\\\Stamp\\\\(Redelivery|ErrorDetails|SentToFailureTransport)Stamp\\";a:/;
 
+const START_IN_BASE64 = btoa(START.slice(0, 3));
+
 /** Splits a Symfony body into metadata (stamps) and message, as Latin-1. The body is `addslashes(serialize(...))`, in Base64 if it is not UTF-8. */
 function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase64: boolean } | undefined {
   const head = body.toString('latin1', 0, 2 * START.length);
-  const isBase64 = Buffer.from(head, 'base64').toString().startsWith(START);
+  const isBase64 = head.startsWith(START_IN_BASE64) && Buffer.from(head, 'base64').toString().startsWith(START);
   if (!isBase64 && !head.startsWith(START)) return undefined;
   const text = (isBase64 ? Buffer.from(body.toString(), 'base64') : body).toString('latin1');
   const end = text.indexOf(MESSAGE);

@@ -3,7 +3,7 @@ import type { Message } from 'amqplib';
 import { fieldsOf } from '../../messages/body.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
 import { losslessText, REPLACEMENT } from '../../messages/keys.ts';
-import { decodeTable, joinTable, splitTable } from '../field-tables.ts';
+import { decodeEntries, splitTable } from '../field-tables.ts';
 import { rawPropertiesOf, rawRoutingKeyOf, splitProperties } from '../raw-properties.ts';
 
 /**
@@ -40,7 +40,7 @@ export function describeProperties(raw: Buffer): Pick<QueueDelivery, 'headers' |
   const properties: Record<string, unknown> = {};
   for (const [name, bytes] of Object.entries(split))
     properties[name] = NUMBERS.has(name) ? Number(`0x${bytes.toString('hex')}`) : bytes.toString();
-  const table = decodeTable(joinTable(entries).subarray(4));
+  const table = decodeEntries(entries);
   return { headers: plainHeaders(mayHaveChanged(table) ? rereadTable(table, entries, String) : table), properties };
 }
 
