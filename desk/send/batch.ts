@@ -176,6 +176,6 @@ export function createBatchSender(kind: AnyKind, context: DeskContext, inLargeTu
         return 'back off';
       }
     },
-    close: access.close,
+    close: () => access.close(),
   };
 }

@@ -21,7 +21,7 @@ for (const { title, broker } of eachBroker()) {
       async function prepare(channel: ConfirmChannel, url: string) {
         for (const queue of ['billing', 'mail']) await channel.assertQueue(queue, DEAD_LETTERING);
         proxy = await startTcpProxy(Number(new URL(url).port));
-        onTestFinished(proxy.close);
+        onTestFinished(() => proxy?.close());
         return { RABBITMQ_URL: Object.assign(new URL(url), { port: proxy.port }).href, HANDLER_TIMEOUT: '6s' };
       }
       const kinds = [deadLettersOf('billing.dlq', { watch: '0s' })];
