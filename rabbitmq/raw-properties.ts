@@ -79,7 +79,7 @@ export type SplitProperties = Partial<Record<Exclude<(typeof PROPERTIES)[number]
   headers?: [name: string, value: Buffer][];
 };
 
-const flagOf = (place: number): number => 0x8000 >> place;
+const FLAGGED = PROPERTIES.map(([name, form], place) => ({ name, form, flag: 0x8000 >> place }));
 
 /** Throws a `RangeError` if the input is truncated. */
 export function splitProperties(raw: Buffer): SplitProperties {
@@ -87,8 +87,8 @@ export function splitProperties(raw: Buffer): SplitProperties {
   const flags = raw.readUInt16BE(0);
   let at = 2;
   const take = (size: number) => raw.subarray(at, (at += size));
-  for (const [place, [name, form]] of PROPERTIES.entries()) {
-    if ((flags & flagOf(place)) === 0) continue;
+  for (const { name, form, flag } of FLAGGED) {
+    if ((flags & flag) === 0) continue;
     if (name === 'headers') split.headers = splitTable(take(take(4).readUInt32BE()));
     else split[name] = take(form === 'text' ? take(1).readUInt8() : form);
   }
@@ -97,15 +97,15 @@ export function splitProperties(raw: Buffer): SplitProperties {
 
 /** The inverse of `splitProperties`. */
 export function joinProperties(split: SplitProperties): Buffer {
-  const flags = Buffer.alloc(2);
-  const parts: Buffer[] = [flags];
-  for (const [place, [name, form]] of PROPERTIES.entries()) {
+  const parts: Buffer[] = [];
+  let flags = 0;
+  for (const { name, form, flag } of FLAGGED) {
     const value = name === 'headers' ? split.headers && joinTable(split.headers) : split[name];
     if (!value) continue;
-    flags.writeUInt16BE(flags.readUInt16BE() | flagOf(place));
+    flags |= flag;
     parts.push(form === 'text' ? withLength(1, value) : value);
   }
-  return Buffer.concat(parts);
+  return Buffer.concat([Buffer.from([flags >> 8, flags]), ...parts]);
 }
 
 /**

@@ -27,7 +27,7 @@ const typeOf = (wire: Buffer | undefined): string => wire?.toString('latin1', 0,
 /** Whether a header would arrive as the operator has set it. A redrive sets, resets or removes the others. */
 function isFree({ sendsBack }: AnyKind, letter: StoredLetter, name: string): boolean {
   const message = messageOfLetter(letter);
-  const probe = { ...message, headers: { ...message.headers, [name]: 'probe' } };
+  const probe = { ...message, data: message.data, headers: { ...message.headers, [name]: 'probe' } };
   return name !== LETTER_HEADER && headersAfterRedrive(probe, sendsBack?.errorHeader)[name] === 'probe';
 }
 

@@ -8,6 +8,7 @@ import type { View } from '../../messages/fields/view.ts';
 import type { Hide } from '../../messages/hide.ts';
 import { type Fields, fieldsIn, type FieldValue, isContainer } from '../../messages/fields/fields.ts';
 import { numberOf, timeOf } from '../../messages/fields/where.ts';
+import { rememberingAll } from '../../runtime/remembering.ts';
 
 /** Raise this whenever the same letter would get other lines, so that the stored ones are rebuilt. */
 export const FORMAT = 1;
@@ -66,13 +67,17 @@ const PREFIXES = [
 ];
 const FIRST_LETTER = 'A'.charCodeAt(0);
 
-export function pathOf(field: string): string {
+function encodePath(field: string): string {
   const place = PREFIXES.findIndex((prefix) => field.startsWith(prefix));
   const rest = escapeText(field.slice(PREFIXES[place]?.length));
   return (
     String.fromCharCode(FIRST_LETTER + place) + (rest.includes('=') ? rest.replaceAll('=', escapeCharacter) : rest)
   );
 }
+
+/** The letters of a queue have about the same fields, but their senders choose the names. */
+const REMEMBERED_FIELDS = 1_000;
+export const pathOf = rememberingAll(encodePath, REMEMBERED_FIELDS);
 
 const fieldOfPath = (path: string): string =>
   `${PREFIXES[path.charCodeAt(0) - FIRST_LETTER] ?? ''}${unescapeText(path.slice(1))}`;

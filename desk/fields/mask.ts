@@ -18,11 +18,8 @@ export interface Showing {
 /** Also works for a kind that this config lacks. Its letters then hide what the other configs hide. */
 export const showingOf = (kinds: Kinds, name: string): Showing => kinds.get(name) ?? { hide: hideOf(kinds, name) };
 
-export const receivedOfLetter = (letter: StoredLetter): LetterValues['received'] => ({
-  ...metadataOfLetter(letter),
-  death: letter.death,
-  sendTo: letter.sendTo,
-});
+export const receivedOfLetter = (letter: StoredLetter): LetterValues['received'] =>
+  Object.assign({}, metadataOfLetter(letter), { death: letter.death, sendTo: letter.sendTo });
 
 export function valuesOfLetter(letter: StoredLetter, body: LetterBody): LetterValues {
   const plain = plainJsonOf(letter, parseJson);

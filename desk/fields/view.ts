@@ -14,15 +14,15 @@ export function viewOfLetter({ hide, sendsBack }: Showing, letter: StoredLetter,
   const body = bodyOf(letter, sendsBack?.decode, parse);
   if (hide) {
     const shown = withoutHiddenFields(hide, valuesOfLetter(letter, body));
-    return { ...metadataIn(shown.received), body: bodyWithoutHidden(body, shown), hide };
+    return viewWith(shown.received, bodyWithoutHidden(body, shown), hide);
   }
-  if (!hasLetterCredentials(letter)) return { ...metadataIn(receivedOfLetter(letter)), body, hide: [] };
+  if (!hasLetterCredentials(letter)) return viewWith(receivedOfLetter(letter), body, []);
   const shown = withoutCredentials(valuesOfLetter(letter, body));
-  return { ...metadataIn(shown.received), body: bodyWithoutCredentials(body, shown), hide: [] };
+  return viewWith(shown.received, bodyWithoutCredentials(body, shown), []);
 }
 
 /** A letter's death has the route on which it first arrived, and the expiration that the broker has removed. */
-function metadataIn(received: LetterValues['received']): Pick<View, 'properties' | 'headers'> {
+function viewWith(received: LetterValues['received'], body: LetterBody, hide: View['hide']): View {
   // `hide` may name these parts, which are then a text.
   const [death, headers] = [fieldsOf(received.death), fieldsOf(received.headers)];
   const properties = propertiesOf(received);
@@ -30,7 +30,7 @@ function metadataIn(received: LetterValues['received']): Pick<View, 'properties'
   properties.key = death.routingKey ?? properties.key;
   properties.exchange = typeof exchange === 'string' ? originalExchangeOf(exchange) : undefined;
   properties.expiration ??= death.expiration;
-  return { properties, headers };
+  return { properties, headers, body, hide };
 }
 
 const jsonIn = (shown: LetterValues) => inheritLongNumbers({ data: shown.data }, shown);

@@ -17,15 +17,29 @@ const OF_EARLIER_DEATHS = /^x-(death$|first-death-|last-death-)/;
 
 const NUMBER_TYPES: Partial<Record<string, string>> = { deliveryMode: 'B', priority: 'B', timestamp: 'T' };
 
-function plainMessageOf(metadata: Metadata, body: Buffer, known?: { data: unknown }): FailedMessage {
-  const { queue = '', exchange = '', routingKey = '', headers = {}, properties = {} } = metadata;
-  let json = known;
-  return {
-    ...{ queue, exchange, routingKey, headers, properties, body },
-    get data() {
-      return (json ??= { data: parsed(body) }).data;
-    },
-  };
+/** Parses its body on demand. This is a class, because V8 makes an object literal with a getter slow to create and to read. */
+class PlainMessage implements FailedMessage {
+  readonly queue: string;
+  readonly exchange: string;
+  readonly routingKey: string;
+  readonly headers: FailedMessage['headers'];
+  readonly properties: FailedMessage['properties'];
+  readonly body: Buffer;
+  #json: { data: unknown } | undefined;
+
+  constructor(metadata: Metadata, body: Buffer, known?: { data: unknown }) {
+    this.queue = metadata.queue ?? '';
+    this.exchange = metadata.exchange ?? '';
+    this.routingKey = metadata.routingKey ?? '';
+    this.headers = metadata.headers ?? {};
+    this.properties = metadata.properties ?? {};
+    this.body = body;
+    this.#json = known;
+  }
+
+  get data(): unknown {
+    return (this.#json ??= { data: parsed(this.body) }).data;
+  }
 }
 
 const isSet = ([, value]: [string, unknown]): boolean => value !== undefined && value !== null;
@@ -57,12 +71,12 @@ function opened(outer: FailedMessage, wrapper: NonNullable<FailedMessage['wrappe
     headers: { ...plainHeaders(decodeEntries(headers)), ...outer.headers },
     properties: Object.fromEntries(Object.entries(wrapper.properties).filter(isSet)),
   };
-  return Object.assign(plainMessageOf(metadata, wrapper.body), { wrapper });
+  return Object.assign(new PlainMessage(metadata, wrapper.body), { wrapper });
 }
 
 /** Opens the wrapper if the message has one. Pass `known` if the body is already parsed. Never throws. */
 export function messageOf(metadata: Metadata, body: Buffer, known?: { data: unknown }): FailedMessage {
-  const outer = plainMessageOf(metadata, body, known);
+  const outer = new PlainMessage(metadata, body, known);
   // If the broker has dead-lettered a wrapper, it belongs to a service that reads such wrappers.
   if (Array.isArray(outer.headers['x-death'])) return outer;
   const inner = firstAnswer(FRAMEWORKS, (framework) => {
@@ -76,9 +90,12 @@ const messagesOfLetters = new WeakMap<StoredLetter, FailedMessage>();
 
 /** Returns the message that a letter has, or the one inside its wrapper. The result is cached, and so is its parsed body. */
 export function messageOfLetter(letter: StoredLetter): FailedMessage {
-  const message = messagesOfLetters.get(letter) ?? messageOf(letter, letter.body);
+  let message = messagesOfLetters.get(letter);
+  if (!message) {
+    message = messageOf(letter, letter.body);
+    messagesOfLetters.set(letter, message);
+  }
   message.diedIn = letter.death.queue ?? letter.death.inferredQueue;
-  messagesOfLetters.set(letter, message);
   return message;
 }
 

@@ -37,7 +37,8 @@ export const ORIGINAL_USER = 'x-original-user-id';
 /** A `message_id` that we have to replace moves to this header. */
 export const ORIGINAL_ID = 'x-original-message-id';
 
-function hashOfDelivery(content: Buffer, { headers = [], ...properties }: SplitProperties, route: readonly string[]) {
+function hashOfDelivery(content: Buffer, properties: SplitProperties, route: readonly string[]) {
+  const { headers = [] } = properties;
   // Sort the headers for a stable hash, because the broker reorders them when it adds one.
   const sorted = headers.filter(([name]) => !isDeliveryCount(name)).sort(([a], [b]) => (a < b ? -1 : Number(a > b)));
   const rest = hash('sha256', joinProperties({ ...properties, headers: sorted }), 'hex');

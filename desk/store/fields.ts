@@ -1,5 +1,6 @@
 // Writes the table `letter_fields`, on which filters, searches and explanations run.
 import { createHash } from 'node:crypto';
+import { bulkOf } from '../../db/bulk.ts';
 import type { Database } from '../../db/pool.ts';
 import { FORMAT, type Lines, linesOf } from '../fields/lines.ts';
 import type { Showing } from '../fields/mask.ts';
@@ -16,9 +17,16 @@ export const versionOf = ({ hide, sendsBack }: Showing): number =>
     .digest()
     .readInt32BE();
 
+const ROWS = bulkOf<[messageId: string, row: Lines]>({
+  message_id: ['uuid', ([messageId]) => messageId],
+  has_paths: ['int4', ([, { hasPaths }]) => Number(hasPaths)],
+  is_complete: ['int4', ([, { isComplete }]) => Number(isComplete)],
+  lines: ['text', ([, { lines }]) => lines ?? undefined],
+});
+
 const WRITE = `
-  insert into ingestion.letter_fields (configured_at, version, message_id, has_paths, is_complete, lines)
-  select $1, $2, * from unnest($3::uuid[], $4::boolean[], $5::boolean[], $6::text[])
+  insert into ingestion.letter_fields (configured_at, version, ${ROWS.names})
+  select $1, $2, message_id, has_paths::boolean, is_complete::boolean, lines from ${ROWS.unnest(3)}
       on conflict (message_id) do update
      set (configured_at, version, has_paths, is_complete, lines) =
          (excluded.configured_at, excluded.version, excluded.has_paths, excluded.is_complete, excluded.lines)`;
@@ -31,9 +39,7 @@ export async function writeFields(client: Database, kind: Showing, letters: read
   const batch = new Map<string, Lines>();
   let bytes = 0;
   async function flush(): Promise<void> {
-    const rows = [...batch.values()];
-    const columns = (['hasPaths', 'isComplete', 'lines'] as const).map((name) => rows.map((row) => row[name]));
-    const values = [CONFIGURED_AT, versionOf(kind), [...batch.keys()], ...columns];
+    const values = [CONFIGURED_AT, versionOf(kind), ...ROWS.values([...batch])];
     await client.query({ name: 'write_letter_fields', text: WRITE, values });
     batch.clear();
     bytes = 0;
