@@ -64,7 +64,6 @@ async function fill(system: System, channel: ConfirmChannel, isPacked: boolean):
 const LIST = '/dead-letters?queue=billing&limit=50';
 const REQUESTS = {
   '`explain`': ['/dead-letters/explanation?queue=billing'],
-  '`explain --json`, with exact counts': ['/dead-letters/explanation?queue=billing&exact=true'],
   'all requests of the page of the queue, together': [
     ...['/dead-letters/explanation?queue=billing', '/queue?name=billing', '/queue/deaths?name=billing'],
     ...[LIST, '/dead-letters/groups?queue=billing'],
