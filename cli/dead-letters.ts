@@ -127,12 +127,12 @@ reading('show [id]', 'shows a dead letter, or the newest one that matches, with 
 
 reading(
   'export [ids...]',
-  "prints a line of JSON for each dead letter, newest first, with its data in body, or in body_base64 if that is not JSON. The payload of another program's letter is in body.received.bytes, as Base64",
+  "prints a line of JSON for each dead letter, newest first, with its data in body, or in body_base64 if that is not JSON. The payload of another program's letter is in body.received.bytes, as Base64, unless its kind hides fields",
 ).action((ids: string[], options: FilterOptions & WebOptions) =>
   inTerminal(options, async (terminal) => (await letters()).exportLetters(terminal, ids, options)),
 );
 
-changing('redrive', 'runs dead letters again, each with a new set of attempts')
+changing('redrive', "runs dead jobs again with a new set of attempts, and sends other programs' letters back once")
   .addOption(
     new Option(
       '--canary [share]',

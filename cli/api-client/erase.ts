@@ -139,7 +139,7 @@ function linesOf(report: Report, width: number): string[] {
     ),
     ...paragraph(
       messages.some((one) => one.state !== one.state_before),
-      `Discarded messages never run. If one of them was sent to remove data, ${isDryRun ? 'let it finish first' : 'send it again with a new key'}.`,
+      `Discarded messages do not run any more. If one of them was sent to remove data, ${isDryRun ? 'let it finish first' : 'send it again with a new key'}.`,
     ),
     ...paragraph(unknown.length > 0, `The destination has no message with these IDs: ${listOf(unknown)}. ${missing}`),
     ...paragraph(left.length > 0, `These follow-ups are left as they are: ${listOf(left)}.`),

@@ -217,7 +217,8 @@ async function follow(terminal: Terminal, first: Operation, timeout: number | un
 }
 
 /** Lists possible reasons why an operation is stalled. Each reason has a stable key for deduplication, because the numbers in its text change. */
-function delaysOf({ kinds, waits_for: waitsFor }: Operation, overview: Overview): [key: string, text: string][] {
+function delaysOf(operation: Operation, overview: Overview): [key: string, text: string][] {
+  const { kinds, waits_for: waitsFor } = operation;
   const own = overview.kinds.filter(({ kind }) => kinds.includes(kind));
   const problems = [...overview.problems, ...own.flatMap(({ problems }) => problems)];
   const delays: [string, string][] = problems
@@ -225,7 +226,8 @@ function delaysOf({ kinds, waits_for: waitsFor }: Operation, overview: Overview)
     .map(({ code, name = '', text }) => [`${code} ${name}`, text]);
   if (waitsFor !== null && !problems.some(({ code }) => code === 'redrive_waiting'))
     delays.push(['broker', `The operation waits: ${waitsFor}`]);
-  if (own.some(({ retrying }) => retrying > 0))
+  // The redrive of another program's letter is a single attempt.
+  if (!operation.sends_back && own.some(({ retrying }) => retrying > 0))
     delays.push(['retries', 'Some messages wait for a retry. A redriven message gets all its attempts again.']);
   return delays;
 }

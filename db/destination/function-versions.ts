@@ -13,5 +13,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   'bea7acd59f8dea6b',
   '07949e28078bbce0',
   'c3a990b205ef52b3',
-  'ef9108ca11cbff56',
+  '5223e25d04dd9290',
 ];

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { beforeEach, expect, test } from 'vitest';
+import { countFates } from '../../db/destination/dead-letters/fates.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import {
   confirmReturns,
@@ -53,6 +54,16 @@ test('giving back a waiting letter deletes its due send, and remembers the time 
   const [retry] = await rowsOfLetter(pool, 'letter_sends', id);
   expect(await giveBack(id)).toMatchObject({ messageId: id, retryDueAt: retry?.due_at });
   expect([await stateOf(id), await sendsOf(id)]).toEqual(['discarded', ['return given_back']]);
+});
+
+test('a redrive whose letter is given back counts it as not sent', async () => {
+  const [id, operation] = [await insertRetriedLetter(pool), randomUUID()];
+  await pool.query(`update ingestion.letter_sends set origin = 'redrive', operation = $1`, [operation]);
+  expect(await giveBack(id)).toMatchObject({ messageId: id, retryDueAt: null });
+  await takeLettersBack(pool, [{ messageId: id, dead, retryAt: undefined }]);
+  expect((await countFates(pool, [operation])).get(operation)?.reasons).toEqual([
+    { fate: 'not_sent', why: 'it was given back to its dead-letter queue', count: 1 },
+  ]);
 });
 
 test('a letter that is taken back in time for its retry has a due send again', async () => {

@@ -81,12 +81,13 @@ const LOCK_DUE_SENDS = `
   select from ingestion.letter_sends where message_id = any ($1::uuid[]) and (state = 'due') is true order by message_id for update`;
 
 const END_RETURNS = `
-  dropped as (delete from ingestion.letter_sends where ${OF_CHANGED} and (state = 'due') is true),
   confirmed as (
     update ingestion.letter_sends set state = 'given_back', sent_at = now(), ended_at = now()
      where ${OF_CHANGED} and (message_id, cycle) in (select message_id, cycle from changed) and origin = 'return')`;
 
-/** Discards the letters that RabbitMQ has confirmed, and deletes their due sends. A letter that has changed or was sent meanwhile stays. */
+const END_DUE_SENDS = `select ingestion.end_due_sends($1::uuid[], 'it was given back to its dead-letter queue')`;
+
+/** Discards the letters that RabbitMQ has confirmed, and ends their due sends. A letter that has changed or was sent meanwhile stays. */
 export async function confirmReturns(pool: Pool, letters: readonly Held[]): Promise<void> {
   if (letters.length === 0) return;
   const ids = letters.map(({ messageId }) => messageId);
@@ -95,7 +96,8 @@ export async function confirmReturns(pool: Pool, letters: readonly Held[]): Prom
     await client.query(LOCK_DUE_SENDS, [ids]);
     const held = new Set((await readHeld(client, ids)).map(({ messageId }) => messageId));
     const stillHeld = letters.filter(({ messageId }) => held.has(messageId));
-    await change(client, giveBack, stillHeld, { also: END_RETURNS });
+    const changed = await change(client, giveBack, stillHeld, { also: END_RETURNS });
+    await client.query(END_DUE_SENDS, [changed.map(({ id }) => id)]);
   });
 }
 

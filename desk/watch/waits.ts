@@ -9,10 +9,19 @@ const ORDINARY = { queued: STATISTICS_LAG, delivered: 2.5 * STATISTICS_LAG, watc
 
 const note = (text: string, remedy: string) => describeHazard(hazard('wait', text, remedy));
 
-/** Maps the IDs of operations to what their letters in this queue wait for. `duration` is the kind's `watch`. */
+interface Circumstances {
+  now: number;
+  /** The kind's `watch`. */
+  duration: number;
+  hasStatistics: boolean;
+  /** Whether the broker has not answered our count of the dead-letter queue. */
+  isUnanswered: boolean;
+}
+
+/** Maps the IDs of operations to what their letters in this queue wait for. */
 export function waitsOf(
   { queue, deadLetterQueue = '', ...firsts }: OpenWatch,
-  { now, duration, hasStatistics }: { now: number; duration: number; hasStatistics: boolean },
+  { now, duration, hasStatistics, isUnanswered }: Circumstances,
 ): Map<string, string> {
   const seconds = Math.ceil(longerWaitFor(duration) / 1_000);
   const longer = seconds % 60 === 0 ? `${seconds / 60} min` : `${seconds} s`;
@@ -35,11 +44,15 @@ export function waitsOf(
       'Run status to see whether that queue is being read',
     ),
   };
+  const outage = note(
+    `RabbitMQ does not answer, so we cannot see what has become of the letters that we sent to queue ${queue}`,
+    'It continues once RabbitMQ is back',
+  );
   const waits = new Map<string, string>();
   for (const state of ['watching', 'delivered', 'queued'] as const) {
     const { time, operation } = firsts[state] ?? { time: now };
     const ordinary = state === 'delivered' && !hasStatistics ? 0 : ORDINARY[state];
-    if (operation && now - time > ordinary) waits.set(operation, reasons[state]);
+    if (operation && now - time > ordinary) waits.set(operation, isUnanswered ? outage : reasons[state]);
   }
   return waits;
 }

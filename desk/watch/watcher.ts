@@ -150,7 +150,9 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     const waiting = new Map<string, string>();
     for (const watch of watches) {
       const hasStatistics = round?.survey?.hasStatistics === true;
-      for (const [operation, reason] of waitsOf(watch, { now: round?.now ?? 0, duration, hasStatistics })) {
+      const isUnanswered = watch.deadLetterQueue !== undefined && !round?.counts.has(watch.deadLetterQueue);
+      const circumstances = { now: round?.now ?? 0, duration, hasStatistics, isUnanswered };
+      for (const [operation, reason] of waitsOf(watch, circumstances)) {
         const queue = shownName(watch.queue, kind);
         if (!waiting.has(operation)) await noteWaitForQueue(pool, operation, queue, reason);
         waiting.set(operation, waiting.get(operation) ?? queue);

@@ -9,13 +9,27 @@ begin
 end
 $$;
 
--- Deletes the send of a waiting letter, which the caller has locked. Returns false if the sender has already claimed it.
+-- Ends the due sends of letters that no longer wait. A retry leaves no trace, but an operation must not count its letter as dead again.
+-- Returns whether there were any.
+create or replace function ingestion.end_due_sends(ids uuid[], reason text) returns boolean language plpgsql as $$
+declare
+  had_retries boolean;
+begin
+  delete from ingestion.letter_sends where message_id = any (ids) and origin = 'retry' and (state = 'due') is true;
+  had_retries := found;
+  update ingestion.letter_sends set state = 'not_sent', why = reason, started_at = now(), ended_at = now()
+   where message_id = any (ids) and origin = 'redrive' and (state = 'due') is true;
+  return found or had_retries;
+end
+$$;
+
+-- Ends the send of a waiting letter, which the caller has locked. Returns false if the sender has already claimed it.
 create or replace function ingestion.cancel_send(m ingestion.messages) returns boolean language plpgsql as $$
 begin
   -- Without this lock, the sender could withdraw its claim between the next two statements.
   perform from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle for update;
-  delete from ingestion.letter_sends where message_id = m.message_id and cycle = m.cycle and origin <> 'return' and state = 'due';
-  return found or not ingestion.is_sent_letter(m);
+  if ingestion.end_due_sends(array[m.message_id], 'it was canceled') then return true; end if;
+  return not ingestion.is_sent_letter(m);
 end
 $$;
 

@@ -83,7 +83,10 @@ export const queueTexts = {
   ],
   'explanation.scope': ['All dead letters of this group', 'Todas as mensagens mortas deste grupo'],
   'deaths.title': ['Deaths over time', 'Mortes ao longo do tempo'],
-  'deaths.none': ['Nothing has died in the last day.', 'Nada morreu no último dia.'],
+  'deaths.none': [
+    'No letter is dead, and none has recovered through a retry in the last day.',
+    'Nenhuma mensagem está morta, e nenhuma se recuperou com uma nova tentativa no último dia.',
+  ],
   'deaths.scale': ['Up to {top} in {width}', 'Até {top} em {width}'],
   'deaths.seconds': ['{n} {second|seconds}', '{n} {segundo|segundos}'],
   'deaths.minutes': ['{n} {minute|minutes}', '{n} {minuto|minutos}'],
