@@ -5,7 +5,7 @@ import { bulkOf, type Columns } from '../../db/bulk.ts';
 import { byMessageId, ID } from '../../db/destination/messages/change.ts';
 import { type Database, hasRow, rowsOf } from '../../db/pool.ts';
 import type { Route, StoredLetter } from '../letter.ts';
-import { BATCH, LETTER_BYTES, LETTER_COLUMNS, letterOfRow, type LetterRow } from './letters.ts';
+import { BATCH, LETTER_BYTES, LETTER_COLUMNS, letterOfRow, type LetterRow, readLargeBody } from './letters.ts';
 import { decodeQueue } from './queues.ts';
 import { HAS_KEY, KEY, type SendKey } from './sends.ts';
 
@@ -124,7 +124,9 @@ const NEXT_SENDS = `
          m.source, m.attempt, bytes > ${BATCH.bytes} as "isLarge", ${LETTER_COLUMNS}
     from sized s cross join lateral (select source, attempt from ingestion.messages where message_id = s.message_id limit 1) m
          left join lateral (
-           select * from ingestion.letters where message_id = s.message_id and body is not null and (bytes <= ${BATCH.bytes} or $4) limit 1) l on true
+           select message_id, virtual_host, body_hash, id_hash, death_hash, route, properties, read_from, chosen_queue,
+                  case when bytes <= ${BATCH.bytes} then body end as body
+             from ingestion.letters where message_id = s.message_id limit 1) l on true
    where nth = 1 or coalesce(bytes, 0) <= ${BATCH.bytes} order by nth`;
 
 /**
@@ -138,9 +140,13 @@ export async function readDueSends(
   mayBeLarge: boolean,
 ): Promise<DueSend[] | 'large letter'> {
   type Row = Omit<DueSend, 'letter'> & { isLarge: boolean | null } & (LetterRow | { body: null });
-  const values = [backlog.operation?.id ?? NO_OPERATION, backlog.queueId, limit, mayBeLarge];
+  const values = [backlog.operation?.id ?? NO_OPERATION, backlog.queueId, limit];
   const rows = await rowsOf<Row>(database, { name: 'read_due_sends', text: NEXT_SENDS, values });
-  if (rows[0]?.isLarge && !mayBeLarge) return 'large letter';
+  const [first] = rows;
+  if (first?.isLarge) {
+    if (!mayBeLarge) return 'large letter';
+    first.body = await readLargeBody(database, first.messageId);
+  }
   return rows.map((row) => {
     const { messageId, cycle, origin, source, attempt, state, repeats, moves, age } = row;
     const letter = row.body ? letterOfRow(row) : undefined;

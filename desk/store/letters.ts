@@ -76,6 +76,19 @@ export async function readLetter(database: Database, messageId: string): Promise
   return row && letterOfRow(row);
 }
 
+const SLICE_BYTES = 256 * 1024;
+
+// The concatenation makes PostgreSQL unpack the body once, and not for each slice.
+const SLICES = `
+  with letter as materialized (select body || ''::bytea as body from ingestion.letters where message_id = $1)
+  select substring(body from start for ${SLICE_BYTES}) from letter, generate_series(1, octet_length(body), ${SLICE_BYTES}) start`;
+
+/** Reads a body in slices, because the driver needs eight times the size of a value to parse it. Resolves with null if it is empty or gone. */
+export async function readLargeBody(database: Database, messageId: string): Promise<Buffer | null> {
+  const slices = await rowsOf<[Buffer]>(database, { rowMode: 'array', text: SLICES, values: [messageId] });
+  return slices.length > 0 ? Buffer.concat(slices.flat()) : null;
+}
+
 type Rehashed = Pick<StoredLetter, 'messageId'> & Omit<LetterHashes, 'death'>;
 const HASHES = bulkOf<Rehashed>({ ...ID, body_hash: ['uuid', ({ body }) => body], id_hash: ['uuid', ({ id }) => id] });
 
