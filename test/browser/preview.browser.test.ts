@@ -41,8 +41,9 @@ describeInChromium('the dialog of a cause', (chromium) => {
 
     // One of the remaining letters gets an unknown fate.
     await system.pool.query(`
-      insert into ingestion.letter_sends (message_id, cycle, attempt, origin, state, kind, queue, dead_letter_queue)
-      select message_id, cycle, attempt, 'redrive', 'unknown', kind, 'billing', 'billing.dlq' from ingestion.messages where state = 'dead' limit 1`);
+      insert into ingestion.letter_sends (message_id, cycle, origin, state, queue)
+      select message_id, cycle, 'redrive', 'unknown', returns_to from ingestion.messages join ingestion.letters using (message_id)
+       where state = 'dead' limit 1`);
     await page.locator('.group-actions').getByRole('button', { name: 'Redrive' }).click();
     await page.getByText('1 letter of unknown fate is left out').waitFor();
     await page.getByLabel('Start with a canary').uncheck();

@@ -143,8 +143,8 @@ test('the letters of a refused redrive are not announced as new, and do not hide
   await planNotifications({ pool, kinds }, { name: 'slack', kinds: undefined }, healthy, timing);
   await pool.query(
     `with returned as (update ingestion.messages set state = 'dead', died_at = now() - interval '1 hour', due_at = null)
-     insert into ingestion.letter_sends (message_id, operation, cycle, attempt, origin, state, kind, queue, dead_letter_queue, ended_at)
-     select message_id, operation, 1, 0, 'redrive', 'not_sent', 'order', '', '', now() from ingestion.acts`,
+     insert into ingestion.letter_sends (message_id, operation, cycle, origin, state, queue, ended_at)
+     select message_id, operation, 1, 'redrive', 'not_sent', 0, now() from ingestion.acts`,
   );
   await die(pool, 1);
   await check('slack');
