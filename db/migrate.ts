@@ -279,7 +279,7 @@ export async function findFiles(
   { folder, schema, searchPath, shownAs, after }: Migrations,
   run: ReadonlySet<string>,
 ): Promise<Step[]> {
-  const names = (await listSqlFolder(folder)).flatMap((file) => /^([^.].*)\.sql$/.exec(file)?.[1] ?? []);
+  const names = (await listSqlFolder(folder)).map((file) => file.slice(0, -'.sql'.length));
   const stepOf = async (name: string): Promise<Step> => {
     const file = join(folder, `${name}.sql`);
     const index = concurrentIndexOf(await readSql(file));

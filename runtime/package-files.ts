@@ -29,9 +29,10 @@ const embeddedIn = (folder: string) =>
 export const readSqlFile = async (file: URL | string): Promise<string> =>
   embedded.get(typeof file === 'string' ? file : fileURLToPath(file)) ?? readFile(file, 'utf8');
 
+/** Lists the SQL files of a folder, without the hidden ones that editors leave. */
 export async function listSqlFolder(folder: string): Promise<string[]> {
   const names = embeddedIn(folder);
-  return names.length > 0 ? names : readdir(folder);
+  return names.length > 0 ? names : (await readdir(folder)).filter((name) => /^[^.].*\.sql$/.test(name));
 }
 
 /** Guards features that need our non-SQL files, which bundles lack. In a bundle, throws a `ConfigurationError` that names the feature. */

@@ -53,7 +53,7 @@ export const readDescription = rememberingAll(async (schemaFile: string): Promis
 
 /** Joins the SQL files of a folder, in the order of their names. */
 export async function readSqlFolder(folder: string): Promise<string> {
-  const files = (await listSqlFolder(folder)).filter((file) => /^[^.].*\.sql$/.test(file)).sort();
+  const files = (await listSqlFolder(folder)).sort();
   return (await Promise.all(files.map((file) => readSqlFile(join(folder, file))))).join('\n');
 }
 
