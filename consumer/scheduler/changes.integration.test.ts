@@ -75,7 +75,8 @@ const isAhead = async (id: string) =>
 async function sendUntilAhead(lane: Lane) {
   for (let tries = 0; tries < 30; tries += 1) {
     const job = await lane.sendRound();
-    if (await isAhead(job.id)) return job;
+    // A stall can also make the consumer give back the long job, so that this one runs first.
+    if (!lane.started.includes(job.name) && (await isAhead(job.id))) return job;
     lane.release();
     await lane.untilIdle();
   }
