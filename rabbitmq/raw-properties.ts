@@ -79,7 +79,11 @@ export type SplitProperties = Partial<Record<Exclude<(typeof PROPERTIES)[number]
   headers?: [name: string, value: Buffer][];
 };
 
-const FLAGGED = PROPERTIES.map(([name, form], place) => ({ name, form, flag: 0x8000 >> place }));
+type Flagged = { flag: number } & (
+  { name: 'headers'; form: 'table' } | { name: Exclude<keyof SplitProperties, 'headers'>; form: 'text' | number }
+);
+
+const FLAGGED = PROPERTIES.map(([name, form], place) => ({ name, form, flag: 0x8000 >> place }) as Flagged);
 
 /** Throws a `RangeError` if the input is truncated. */
 export function splitProperties(raw: Buffer): SplitProperties {
