@@ -70,7 +70,7 @@ export interface SurveyedQueue {
   usesOtherProtocol?: boolean | undefined;
 }
 
-interface Statistics {
+export interface Statistics {
   ready: number;
   readyBytes: number;
   unacknowledged: number;
@@ -107,10 +107,17 @@ const PAGE_SIZE = 500;
 /** The timeout of a request that lists thousands of things, in milliseconds. */
 const LISTING_TIMEOUT = 20_000;
 
+const STATISTICS_COLUMNS = [
+  'messages_ready',
+  'message_bytes_ready',
+  'messages_unacknowledged',
+  'message_stats',
+  'reductions',
+];
 const QUEUE_COLUMNS = [
   ...['name', 'type', 'durable', 'auto_delete', 'exclusive', 'state', 'arguments', 'policy', 'operator_policy'],
-  ...['messages_ready', 'message_bytes_ready', 'messages_unacknowledged', 'message_stats', 'consumers'],
-  ...['node', 'members', 'reductions'],
+  ...['consumers', 'node', 'members'],
+  ...STATISTICS_COLUMNS,
 ];
 
 type Fields = Record<string, unknown>;
@@ -286,6 +293,15 @@ function statisticsOf(listed: Fields): Statistics {
     hasRecentEmptyPolls: rateOf('get_empty') > 0,
     reductions: typeof listed.reductions === 'number' ? listed.reductions : undefined,
   };
+}
+
+/** Reads the statistics of one queue. Rejects with a `ManagementError`. */
+export async function readStatistics({ get, vhost }: Management, queue: string): Promise<Statistics> {
+  const name = encodeURIComponent(queue.toWellFormed());
+  const answer = await get(`/queues/${vhost}/${name}?columns=name,${STATISTICS_COLUMNS.join(',')}`);
+  // A URL cannot name the queues `.` and `..`, and the empty fields of another answer would look like an idle queue.
+  if (fieldsOf(answer).name !== queue) throw new ManagementError(`its answer is not about queue ${queue}`);
+  return statisticsOf(fieldsOf(answer));
 }
 
 /** If the management API is unavailable, `error` says why, and `survey` is the last one that succeeded. */

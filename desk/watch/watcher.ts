@@ -20,6 +20,7 @@ import { FAIR_CHANCE, overdueAt, overdueSends, patientUntil } from './exposure.t
 import { createFinishedRecorder } from './finished.ts';
 import { createReporter } from './reporting.ts';
 import { deliveredUntil, finishedUntil, observe, type ServiceProgress, UNOBSERVED } from './service.ts';
+import { createStatisticsReader } from './statistics.ts';
 import { createGiveUp } from './unknown.ts';
 import { waitsOf } from './waits.ts';
 
@@ -43,6 +44,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
   const surveyor = surveyorOf(rabbitmq, own, rabbitmq);
   const management = managementOfQueue(own, rabbitmq);
   const counting = createCounting(read, rabbitmq, pool);
+  const statisticsReader = createStatisticsReader(management);
   const giveUp = createGiveUp(kind, context);
   const recordFinished = createFinishedRecorder(pool);
   const reporter = createReporter(pool, kind.name, tallies);
@@ -75,10 +77,10 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     const before = services.get(queue) ?? UNOBSERVED;
     const depth = counts.get(queue);
     if (!counts.has(queue) || typeof depth === 'string' || depth?.ready === Infinity) return before;
-    const found = survey?.queues.get(queue)?.statistics;
+    const found = survey && statisticsReader.of(queue, survey);
     const statistics = survey &&
       found && {
-        at: timeOf(survey.takenAt),
+        at: timeOf(found.takenAt),
         isEmpty: found.ready + found.unacknowledged === 0,
         reductions: found.reductions,
         showsEachReport: Number(found.reductions) > 0 && !counting.isRefused(queue),
@@ -190,6 +192,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
 
   async function rest(now: number): Promise<void> {
     counting.rest();
+    statisticsReader.follow([]);
     deadLetterQueues.clear();
     services.clear();
     givesUpFrom.clear();
@@ -206,6 +209,7 @@ export function watcherOf(read: ReadQueue, tallies: Tallies, context: DeskContex
     counting.follow(names);
     const othersStoredUntil = await reporter.report(now);
     const { survey, lastSurvey } = await currentSurvey(watches, now);
+    statisticsReader.follow(lastSurvey?.hasStatistics ? watches : []);
     const isDue = ({ queue, queued, delivered }: OpenWatch) =>
       queued ?? delivered ?? (survey?.hasStatistics && now - (services.get(queue)?.last?.at ?? 0) > IDLE_CHECK);
     const due = watches.filter(isDue).map(({ queue }) => queue);

@@ -140,8 +140,6 @@ describeInChromium('the pages of a desk for 200 queues', (chromium) => {
     const confirm = page.getByRole('dialog', { name: /Redrive/ });
     await confirm.getByRole('row', { name: 'billing 1 5' }).waitFor();
     expect(await confirm.innerText()).not.toMatch(FOREIGN_WORDS);
-    // Each step of a canary needs three surveys, and a busy broker with 400 queues only gets one or two in a minute.
-    await confirm.getByLabel('Start with a canary').uncheck();
     await confirm.getByRole('button', { name: /^Redrive/ }).click();
     await eventually(async () =>
       expect(await operation(page).innerText()).toMatch(/Queue: billing.*sent back, and not seen again\s+5/s),
