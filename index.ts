@@ -49,6 +49,7 @@ export { defineConfig } from './plugins/preset/config.ts';
 export type { SourceTable } from './messages/source-table.ts';
 export { copyOf } from './plugins/preset/kind.ts';
 export { kindsOf } from './plugins/preset/adapt.ts';
+export type { TeamOptions } from './messages/teams.ts';
 export type { Listener } from './messages/listener.ts';
 export type { Attempt, Message } from './messages/message.ts';
 export type { Finding, RepublishOptions, RepublishReport, StoreSteps, VerifyOptions, VerifyReport };

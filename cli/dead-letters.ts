@@ -3,11 +3,13 @@ import type { Action, ChangeOptions, EditOptions } from './api-client/changes.ts
 import type { ShowOptions } from './api-client/letters.ts';
 import type { FilterOptions } from './api-client/selection.ts';
 import {
+  addValue,
   EXIT_CODES,
   inTerminal,
   type ListOptions,
   readCount,
   readDuration,
+  readFilter,
   refusingMistakes,
   subcommand,
   type WaitOptions,
@@ -19,13 +21,6 @@ import {
 export const deadLetters = refusingMistakes(
   new Command('dead-letters').description('lists, explains, shows, exports, redrives and discards dead letters'),
 ).addHelpText('afterAll', EXIT_CODES);
-
-/** Rejects a filter option that is repeated or empty (often an unset shell variable), because it would select the wrong dead letters. */
-function readFilter(text: string, earlier: string | undefined): string {
-  if (earlier !== undefined) throw new InvalidArgumentError('Give this option only once.');
-  if (text.trim() === '') throw new InvalidArgumentError('It must not be empty.');
-  return text;
-}
 
 /** Parses a time option. A duration means that long ago, by this machine's clock. A date is passed through for the API to validate. */
 const readTime = (text: string, earlier: string | undefined): string =>
@@ -41,13 +36,15 @@ function readShare(text: string): number {
 
 const readCycle = (text: string): number => (text === '0' ? 0 : readCount(text));
 
-const addValue = (text: string, earlier: string[] = []): string[] => [...earlier, readFilter(text, undefined)];
-
 /** The filters that do not look into the letters. */
 const narrowing = (usage: string, description: string): Command =>
   subcommand(deadLetters, usage, description)
     .option('--kind <name>', 'only this kind, including its aliases. Repeat it for several', addValue)
-    .option('--queue <name>', "only other programs' letters that died in this queue. Repeat it for several", addValue)
+    .option(
+      '--queue <name>',
+      "only other programs' letters that died in this queue, or in those that match a pattern such as 'billing.*'. Repeat it for several",
+      addValue,
+    )
     .option('--cause <cause>', 'only this cause: its ID from status, or an unambiguous part of its text', readFilter)
     .option('--source <name>', 'only this source', readFilter)
     .option(
@@ -94,10 +91,15 @@ const changing = (action: Action, description: string): Command =>
 const letters = () => import('./api-client/letters.ts');
 const changes = () => import('./api-client/changes.ts');
 
-withLimit(subcommand(deadLetters, 'queues', 'ranks the queues of other programs by their dead letters')).action(
-  (options: ListOptions) =>
+withLimit(subcommand(deadLetters, 'queues', 'ranks the queues of other programs by their dead letters'))
+  .option(
+    '--queue <name>',
+    "only this queue, or those that match a pattern such as 'billing.*'. Repeat it for several",
+    addValue,
+  )
+  .action((options: ListOptions & { queue?: string[] }) =>
     inTerminal(options, async (terminal) => (await import('./desk/queues.ts')).listQueues(terminal, options)),
-);
+  );
 
 withLimit(reading('causes', 'counts the dead letters by cause, most frequent first')).action(
   (options: FilterOptions & ListOptions) =>

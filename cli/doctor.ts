@@ -38,6 +38,7 @@ const NO_CONFIG: Config = {
   settings: {},
   programs: {},
   notify: [],
+  teams: new Map(),
   compose: undefined,
   warnings: [],
 };

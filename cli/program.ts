@@ -23,6 +23,7 @@ import { audit, operations } from './operations.ts';
 import { recovery } from './recovery.ts';
 import { republish } from './republish.ts';
 import { retire } from './retire.ts';
+import { retries } from './retries.ts';
 import { source } from './source.ts';
 import { describeConfig, start } from './start.ts';
 import { status } from './status.ts';
@@ -34,7 +35,7 @@ import { web } from './web.ts';
 /** The help and the reference show these groups, with the everyday commands first. */
 export const GROUPS = {
   'On your machine': [init, start, stop, logs, clean],
-  'On call': [status, deadLetters, operations, lanes, groups, messages, schedules, erase, audit],
+  'On call': [status, deadLetters, retries, operations, lanes, groups, messages, schedules, erase, audit],
   Processes: [consumer, web, desk, source, kafkaRelay],
   'Tables and queues': [attach, detach, verify, republish, balance, retire, importQueue],
   Administration: [doctor, migrate, grants, notify, deskUser, token, recovery, libraries],

@@ -38,6 +38,15 @@ export const EXIT_CODES =
   '\nExit code: 0 on success, 1 if something is wrong, 2 if the work is still in progress, 3 if the web process\n' +
   'cannot be reached or the command is refused. To log in, set INGESTION_TOKEN to an API token.';
 
+/** Rejects a filter option that is repeated or empty (often an unset shell variable), because it would select the wrong dead letters. */
+export function readFilter(text: string, earlier: string | undefined): string {
+  if (earlier !== undefined) throw new InvalidArgumentError('Give this option only once.');
+  if (text.trim() === '') throw new InvalidArgumentError('It must not be empty.');
+  return text;
+}
+
+export const addValue = (text: string, earlier: string[] = []): string[] => [...earlier, readFilter(text, undefined)];
+
 export function readCount(text: string): number {
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
   throw new InvalidArgumentError('It must be a whole number of at least 1.');

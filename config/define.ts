@@ -13,6 +13,7 @@ import { policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import type { StartServices } from '../messages/services.ts';
 import type { ConfiguredSource, Decisions, SourceTables } from '../messages/source-table.ts';
 import { configuredTablesOf, kindsOfPatterns } from '../messages/table-patterns.ts';
+import { configureTeams, faultsOfTeams, type TeamOptions, type Teams } from '../messages/teams.ts';
 import { ConfigurationError, readConfiguration, SETTING_PREFIX } from '../runtime/configuration.ts';
 import { useBreakpoints } from '../runtime/debugger.ts';
 import { ignoredOptions, optionsOf, unknownOptions } from '../runtime/options.ts';
@@ -101,6 +102,12 @@ export interface ConfigDefinition extends DatabaseOptions {
   /** The channels to which the web process reports dead letters and other problems. Create them with {@link slack} or {@link webhook}. */
   notify?: readonly Channel[];
   /**
+   * The teams that own the queues of other programs, by name, such as `{ billing: { queues: ['billing.*'] } }`. A member of a team only
+   * sees and changes its letters. Channels take a `team`, and the metrics of a queue get that label.
+   * @defaultValue no teams, so every user sees all queues
+   */
+  teams?: Readonly<Record<string, TeamOptions>>;
+  /**
    * How long finished jobs stay in the database, such as `{ stored: '30d', discarded: '90d' }`. A kind can override this with its own `keep`.
    * @defaultValue jobs stay forever, but the data and the results of those that have succeeded are not kept
    */
@@ -128,6 +135,7 @@ export interface Config {
   readonly around?: Around | undefined;
   readonly listeners: readonly Listener[];
   readonly notify: readonly ConfiguredChannel[];
+  readonly teams: Teams;
   /** The values are strings, like environment variables. */
   readonly settings: Readonly<Record<string, string>>;
   readonly programs: Readonly<Record<string, Program>>;
@@ -144,6 +152,7 @@ const OPTIONS = [
   'around',
   'listeners',
   'notify',
+  'teams',
   'keep',
   'settings',
   'programs',
@@ -158,7 +167,7 @@ type Rule = (kinds: readonly AnyKind[], sources: Config['sources']) => string[];
 /** Validates a config and fills in defaults. Throws a `ConfigurationError` that lists all errors. */
 export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
   const { kinds: listed = [], sources: given = {}, listeners = [], settings = {}, programs = {}, compose } = definition;
-  const { notify = [], keep, broker, services, around, databaseUrl, databasePassword } = definition;
+  const { notify = [], teams = {}, keep, broker, services, around, databaseUrl, databasePassword } = definition;
   const sources = Object.fromEntries(Object.entries(given).map(([name, source]) => [name, configured(source)]));
   const kinds = Array.isArray(listed) ? withKindsOfTables(listed, sources) : listed;
   const faults = [
@@ -174,7 +183,8 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
     ...faultsOfDatabaseUrl(databaseUrl),
     ...faultsOfFunction('databasePassword', databasePassword, '() => signer.getAuthToken()'),
     ...faultsOfListeners(listeners),
-    ...faultsOfChannels(notify, (name) => canHaveKind(kinds, sources, name)),
+    ...faultsOfTeams(teams, Array.isArray(kinds) && kinds.some((kind) => fieldsOf(kind).sendsBack)),
+    ...faultsOfChannels(notify, (name) => canHaveKind(kinds, sources, name), Object.keys(fieldsOf(teams))),
     ...faultsOfSettings(settings),
   ];
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
@@ -193,7 +203,8 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
     ...(services && { services }),
     ...(around && { around }),
     listeners,
-    notify: configureChannels(notify),
+    notify: configureChannels(notify, configureTeams(teams)),
+    teams: configureTeams(teams),
     ...(databasePassword && { databasePassword }),
     settings: { ...textsOf(settings), ...settingOfDatabaseUrl(databaseUrl) },
     programs,

@@ -138,7 +138,7 @@ test('an error about a plain variable names the prefixed one, and other errors d
 test('commands stay strict, and doctor names the variable as it was written', () => {
   const findings: Finding[] = [];
   const env = environmentOf(config, { LOG_LEVEL: 'verbose', INGESTION_MIGRATE: 'true' });
-  const valid = checkSettings(createReport('settings', findings), env, config.kinds);
+  const valid = checkSettings(createReport('settings', findings), env, config.kinds, config.teams);
   expect(findings.map(({ message }) => message.split(' ', 1).join())).toEqual(['LOG_LEVEL', 'INGESTION_MIGRATE']);
   expect(valid.MIGRATE).toBeUndefined();
 });

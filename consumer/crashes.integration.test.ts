@@ -128,7 +128,7 @@ test('every attempt of every cycle is recorded when operators redrive messages w
     startOperation(pool, {
       ...{
         act: 'redrive',
-        selection: { messageIds: ids },
+        selection: { scope: null, messageIds: ids },
         actor: 'ada',
         comment: null,
         rate: null,

@@ -7,7 +7,7 @@ import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { startOperation } from '../db/destination/dead-letters/commands.ts';
 import { createWebPool } from '../db/destination/pool.ts';
 import { hasRow } from '../db/pool.ts';
-import { deadLettersOf, defineConfig, defineKind, startConsumer, startWeb, Type } from '../index.ts';
+import { type ConfigDefinition, deadLettersOf, defineConfig, defineKind, startConsumer, startWeb, Type } from '../index.ts';
 import type { AnyKind } from '../messages/message-kind.ts';
 import { openConnection } from '../rabbitmq/connection.ts';
 import { keepRawProperties } from '../rabbitmq/raw-properties.ts';
@@ -40,13 +40,14 @@ interface Letter {
 
 interface Setup {
   kinds?: AnyKind[];
+  teams?: ConfigDefinition['teams'];
   /** Pass false to run as `desk` does. */
   hasOwnQueues?: boolean;
   /** Runs before the processes start, and can return settings for them. */
   prepare?: (channel: ConfirmChannel, url: string) => Promise<object | undefined>;
 }
 
-export async function startSystem(broker: RunningBroker, { kinds, prepare, hasOwnQueues = true }: Setup = {}) {
+export async function startSystem(broker: RunningBroker, { kinds, teams = {}, prepare, hasOwnQueues = true }: Setup = {}) {
   const closers = createClosers(silent);
   const [vhost, database] = await Promise.all([createVhost(broker), createEndput()]);
   closers.push('servers', () => Promise.all([vhost.delete(), database.drop()]).then(() => undefined));
@@ -68,6 +69,7 @@ export async function startSystem(broker: RunningBroker, { kinds, prepare, hasOw
   const handled: unknown[] = [];
   const config = defineConfig({
     broker: hasOwnQueues,
+    teams,
     kinds: kinds ?? [
       defineKind({ name: 'fee', data: Type.Object({ n: Type.Number() }), handle: (data) => void handled.push(data) }),
       deadLettersOf('brief.dlq', { watch: '0s', errorHeader: 'error' }),
@@ -165,7 +167,7 @@ export async function startSystem(broker: RunningBroker, { kinds, prepare, hasOw
       return post('/v0/dead-letters/redrive', { selection: { filter: { title } }, ...more });
     },
     async redrive(title: string, maxDeadShare: number | null = null) {
-      const selection = { messageIds: (await letters(title)).map((letter) => letter.message_id) };
+      const selection = { scope: null, messageIds: (await letters(title)).map((letter) => letter.message_id) };
       const command = { act: 'redrive', selection, actor: 'test', comment: null, rate: null, maxDeadShare } as const;
       return (await startOperation(pool, command))?.id ?? '';
     },

@@ -83,7 +83,7 @@ export async function runDoctor(env: NodeJS.ProcessEnv, config: Config): Promise
   const findings: Finding[] = [];
   for (const warning of config.warnings)
     createReport('config', findings)[isAdvice(warning) ? 'warning' : 'problem']('config', warning);
-  const valid = checkSettings(createReport('settings', findings), env, config.kinds);
+  const valid = checkSettings(createReport('settings', findings), env, config.kinds, config.teams);
   for (const warning of warningsOfSchema(valid.DESTINATION_DATABASE_URL ?? ''))
     createReport('settings', findings).warning('schema', warning);
   const examine = async ({ subject, needs = [], run }: Check): Promise<Finding[]> => {

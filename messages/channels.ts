@@ -1,6 +1,7 @@
 // Notification channels for the `notify` option. The web process does the sending (apis/web/notifications/).
 import { faultOfLogin } from '../runtime/url-login.ts';
 import { fieldsOf } from './body.ts';
+import { faultsOfQueuePatterns, NO_TEAMS, patternsOfTeams, type Teams } from './teams.ts';
 import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, optionsOf } from '../runtime/options.ts';
 import { isSecret, isStandardSecret } from '../runtime/signatures.ts';
@@ -28,6 +29,8 @@ export interface ChannelOptions {
    * @defaultValue all queues, and all other problems
    */
   queues?: readonly string[];
+  /** Works like `queues`, with the queues of this entry in the config's `teams`. */
+  team?: string;
   /**
    * Adds up to 500 characters each of one job's title and error, which may contain personal data. Without this option, a notification only
    * has the cause, which is the error without its quoted texts, addresses, IDs and numbers.
@@ -37,7 +40,7 @@ export interface ChannelOptions {
   /**
    * Identifies the channel in logs, metrics and the database, with up to 63 letters, digits, `_` and `-`. A renamed channel reports all
    * current problems again.
-   * @defaultValue `slack` or `webhook`, then `slack-2` and so on
+   * @defaultValue `slack` or `webhook`, then `slack-2` and so on. With `team`, it is `slack-billing`
    */
   name?: string;
 }
@@ -121,17 +124,22 @@ export function webhook(url: string | undefined, options: WebhookChannelOptions)
   return { type: 'webhook', options: others, credentials: () => ({ url, secrets: [secret].flat() }) };
 }
 
-const OPTIONS = optionsOf<ChannelOptions>({ every: 1, kinds: 1, queues: 1, quotes: 1, name: 1 });
+const OPTIONS = optionsOf<ChannelOptions>({ every: 1, kinds: 1, queues: 1, team: 1, quotes: 1, name: 1 });
 
 /** Validates `notify`, except for values that come from the environment. `isKind` tests whether a kind name is valid for this project. */
-export function faultsOfChannels(notify: unknown, isKind: (name: string) => boolean): string[] {
+export function faultsOfChannels(
+  notify: unknown,
+  isKind: (name: string) => boolean,
+  teams: readonly string[] = [],
+): string[] {
   if (!Array.isArray(notify)) return ['notify must be a list, such as [slack(process.env.SLACK_URL)]'];
   const faults = notify.flatMap((channel: unknown, n) => {
     const { credentials, options } = fieldsOf(channel);
     if (typeof credentials !== 'function')
       return `notify[${n}] is not a channel. Create it with slack or webhook, which 'order-ingestion' exports`;
     const fault = faultOfOptions('options', options, OPTIONS);
-    return (fault === undefined ? faultsOfValues(options, isKind) : [fault]).map((one) => `notify[${n}]: ${one}`);
+    const own = fault === undefined ? [...faultsOfValues(options, isKind), ...faultsOfTeam(options, teams)] : [fault];
+    return own.map((one) => `notify[${n}]: ${one}`);
   });
   if (faults.length > 0) return faults;
   const names = configureChannels(notify as Channel[]).map(({ name }) => name);
@@ -147,7 +155,7 @@ function faultsOfValues(options: unknown, isKind: (name: string) => boolean): st
   if (typeof name !== 'string' || !/^[\w-]{1,63}$/.test(name))
     faults.push('name must consist of up to 63 letters, digits, _ and -');
   if (typeof quotes !== 'boolean') faults.push('quotes must be true or false');
-  if (queues !== undefined) faults.push(...faultsOfQueues(queues));
+  if (queues !== undefined) faults.push(...faultsOfQueuePatterns(queues));
   if (kinds === undefined) return faults;
   const names = Array.isArray(kinds) ? kinds.map((kind: unknown) => fieldsOf(kind).name ?? kind) : [];
   if (names.length === 0 || !names.every((one) => typeof one === 'string'))
@@ -155,28 +163,29 @@ function faultsOfValues(options: unknown, isKind: (name: string) => boolean): st
   return [...faults, ...names.filter((one) => !isKind(one)).map((one) => `kinds: this config has no kind "${one}"`)];
 }
 
-function faultsOfQueues(queues: unknown): string[] {
-  if (!Array.isArray(queues) || queues.length === 0)
-    return ["queues must be a list with at least one pattern, such as ['billing.*', '*@staging']"];
-  return queues.flatMap((pattern: unknown, n) => {
-    if (typeof pattern !== 'string' || pattern === '')
-      return `queues[${n}] must be the name of a queue, or a pattern such as 'billing.*'`;
-    if (pattern.startsWith('@'))
-      return `queues[${n}] lacks a queue before the @. For all queues of a virtual host, write '*${pattern}'`;
-    return [];
-  });
+function faultsOfTeam(options: unknown, teams: readonly string[]): string[] {
+  const { team, queues } = fieldsOf(options);
+  if (team === undefined) return [];
+  if (queues !== undefined) return ['it has both team and queues. Remove one of them'];
+  if (typeof team !== 'string') return ['team must be the name of a team'];
+  return teams.includes(team) ? [] : [`team: this config has no team "${team}". Add it to teams`];
 }
 
-export const configureChannels = (channels: readonly Channel[]): ConfiguredChannel[] =>
-  channels.map(({ type, credentials, options: { name, every = '15m', kinds, queues, quotes } }, n) => {
-    const earlier = channels.slice(0, n).filter((other) => other.type === type && other.options.name === undefined);
+/** The name of a team's channel does not depend on the order of the others, so adding a team renames no channel. */
+const defaultNameOf = ({ type, options: { team } }: Channel): string => (team === undefined ? type : `${type}-${team}`);
+
+export const configureChannels = (channels: readonly Channel[], teams: Teams = NO_TEAMS): ConfiguredChannel[] =>
+  channels.map((channel, n) => {
+    const { name, every = '15m', kinds, queues, team, quotes } = channel.options;
+    const byDefault = defaultNameOf(channel);
+    const earlier = channels.slice(0, n).filter((other) => !other.options.name && defaultNameOf(other) === byDefault);
     return {
-      type,
-      credentials,
-      name: name ?? (earlier.length === 0 ? type : `${type}-${earlier.length + 1}`),
+      type: channel.type,
+      credentials: channel.credentials,
+      name: name ?? (earlier.length === 0 ? byDefault : `${byDefault}-${earlier.length + 1}`),
       every: parseDuration(every),
       kinds: kinds?.map((kind) => (typeof kind === 'string' ? kind : kind.name)),
-      queues,
+      queues: team === undefined ? queues : patternsOfTeams(teams, [team]),
       quotes,
     };
   });

@@ -10,12 +10,15 @@ import { registerUnaccounted } from './balance/unaccounted.ts';
 import { registerDeadLetters } from './dead-letters/dead-letters.ts';
 import { registerExplanation } from './desk/explanation.ts';
 import { registerErasures } from './erasure/routes.ts';
-import { type FeedServices, registerFeedSocket } from './feed/socket.ts';
+import { type FeedLogin, type FeedServices, registerFeedSocket } from './feed/socket.ts';
 import { registerLanes } from './lanes/lanes.ts';
 import { type LoginServices, registerLogin } from './access/routes.ts';
 import { registerCommands } from './dead-letters/commands.ts';
 import { registerOperations } from './dead-letters/operations.ts';
+import { createQueueLister } from './desk/queue-list.ts';
+import { createQueueViewReader } from './desk/queue-view.ts';
 import { registerQueues } from './desk/queues.ts';
+import { registerRetries } from './desk/retries.ts';
 import { registerMessageDetails } from './messages/details.ts';
 import { registerSearch } from './messages/search.ts';
 import type { Health } from './status/facts.ts';
@@ -43,6 +46,7 @@ const SHOWS_CONTENT =
 export async function createApp(
   services: Omit<Services, 'guard'> &
     FeedServices &
+    Pick<FeedLogin, 'feedOfTeams'> &
     LoginServices & {
       registry: Registry;
       moreMetrics?: MoreMetrics;
@@ -95,7 +99,7 @@ export async function createApp(
   // Must come first, because compression only applies to routes registered afterward.
   await registerPages(app, withLoginNoted(pages, login, services.isMounted));
   const { guard, signUp } = await registerLogin(app, services);
-  await registerFeedSocket(app, services, isPrivate ? guard : undefined);
+  await registerFeedSocket(app, services, isPrivate ? { ...services, guard } : undefined);
   app.get('/v0/sample', { schema: { hide: true } }, () => ({ command: sampleOf(kinds) }));
   const desk = { ...services, guard };
   const accept = registerIntake(app, desk);
@@ -120,12 +124,14 @@ export async function createApp(
   registerSchedules(app, desk);
   registerKeyedSchedules(app, desk);
   exportSchedulerMetrics(services);
-  registerOverview(app, desk, health.readFacts);
+  const readView = createQueueViewReader(desk, createQueueLister(desk, parts, health.readFacts));
+  registerOverview(app, desk, health.readFacts, readView);
   registerHistory(app, desk);
   exportKinds(services, health.readKinds);
-  exportQueues(services);
-  registerBalance(app, desk, health.readBalance);
-  registerQueues(app, desk, parts, health.readFacts);
+  exportQueues(desk);
+  registerBalance(app, desk, health.readBalance, readView);
+  registerQueues(app, desk, readView);
+  registerRetries(app, desk, readView);
   const listings = parts.flatMap(({ sourceListing }) => sourceListing ?? []);
   registerUnaccounted(app, desk, listings);
   return app;
@@ -154,9 +160,9 @@ export async function pagesOf(
 }
 
 /** Adds `<body>` attributes that tell page scripts whether a login is required, and whether a proxy, a host or a link handles logins. */
-function withLoginNoted(pages: Pages, { reading, outside, hasLink }: LoginServices['login'], isMounted = false): Pages {
-  const by = isMounted ? 'host' : hasLink ? 'link' : 'sso';
-  const notes = `${reading === 'private' ? ' data-reading="private"' : ''}${outside ? ` data-login="${by}"` : ''}`;
+function withLoginNoted(pages: Pages, { reading, outside, link }: LoginServices['login'], isMounted = false): Pages {
+  const by = isMounted ? 'host' : link ? 'link' : outside && 'sso';
+  const notes = `${reading === 'private' ? ' data-reading="private"' : ''}${by ? ` data-login="${by}"` : ''}`;
   const html = Object.entries(pages.html).map(
     ([path, markup]) => [path, markup.replace('<body', `<body${notes}`)] as const,
   );

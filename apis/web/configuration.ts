@@ -13,11 +13,12 @@ import {
   sourceSettings,
   webSettings,
 } from '../../runtime/settings.ts';
+import type { Teams } from '../../messages/teams.ts';
 import { splitLogin } from '../../runtime/url-login.ts';
 import { createSsoAuthenticator, faultOfSso } from './access/sso.ts';
 
 /** Parses the web settings, converting durations to milliseconds. If any are invalid, throws a `ConfigurationError` that lists them all. */
-export function readWebConfiguration(env: NodeJS.ProcessEnv) {
+export function readWebConfiguration(env: NodeJS.ProcessEnv, teams?: Teams) {
   const settings = readConfiguration(
     {
       ...processSettings,
@@ -31,7 +32,11 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
     env,
     [
       ({ TRUSTED_PROXIES }) => faultOfProxies(TRUSTED_PROXIES),
-      faultOfSso,
+      (given) => faultOfSso(given, teams),
+      ({ DESK_READING }) =>
+        teams?.size && DESK_READING !== 'private'
+          ? `DESK_READING is ${DESK_READING}, which would show the queues of all teams without a login. Remove that setting, or the teams`
+          : undefined,
       ({ INTAKE_PORT, WEB_HTTP_PORT }) =>
         INTAKE_PORT && INTAKE_PORT === WEB_HTTP_PORT
           ? `INTAKE_PORT is ${INTAKE_PORT}, which is the main port of the web process. Choose another one`
@@ -79,7 +84,7 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
       reading: settings.DESK_READING,
       sessionTtl: parseDuration(settings.DESK_SESSION_TTL),
       loginsPerMinute: settings.DESK_LOGINS_PER_MINUTE,
-      outside: createSsoAuthenticator(settings),
+      outside: createSsoAuthenticator(settings, teams),
     },
     secretsFolder: resolve(deskFolder(env)),
     signingSecret: settings.DESK_SIGNING_SECRET || undefined,

@@ -213,6 +213,6 @@ function authenticatorOf<Request>(
     const role = ROLES.find((known) => known === given);
     if (typeof name !== 'string' || role === undefined)
       throw new Error('authorize must return undefined, or { name, role } with the role viewer, operator or sender');
-    return actorVia('host', name, role);
+    return actorVia('host', name, { role });
   };
 }

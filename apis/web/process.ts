@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { webShares } from '../../db/destination/budgets.ts';
 import { learnVirtualHosts } from '../../desk/store/origins.ts';
+import { createOwnershipReader } from '../../desk/teams/ownership.ts';
 import { poolFor } from '../../db/shared-pool.ts';
 import { checkBrokerSettings, withAttemptLog } from '../../config/broker.ts';
 import { withPrefixHints } from '../../config/settings.ts';
@@ -23,6 +24,7 @@ import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, checkForWeb } from '../../messages/plugin.ts';
 import { checkRetention } from '../../messages/retention.ts';
 import type { ConfiguredSource } from '../../messages/source-table.ts';
+import { NO_TEAMS, type Teams } from '../../messages/teams.ts';
 import { formerBroker } from '../../rabbitmq/former-broker.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
@@ -55,6 +57,7 @@ import { erasuresTask } from './erasure/cleaner.ts';
 import { cleanFeed } from './erasure/feed.ts';
 import { createFeed } from './feed/feed.ts';
 import { createFeedClients, feedTasks } from './feed/socket.ts';
+import { createTeamFeeds, teamFeedsTask } from './feed/teams.ts';
 import type { Authenticator } from './access/actor.ts';
 import { ensureFirstOperator, readSigningSecret } from './access/first-operator.ts';
 import { createLoginLink } from './access/link.ts';
@@ -81,7 +84,8 @@ interface WebConfig {
   warnings?: readonly string[];
   notify?: readonly ConfiguredChannel[];
   sources?: Readonly<Record<string, ConfiguredSource>>;
-  /** Replaces passwords with a link that is valid until the service stops. */
+  teams?: Teams;
+  /** Replaces the first operator with a link that is valid until the service stops. */
   hasLoginLink?: boolean;
   /** A consumer in the same process, whose readiness and metrics we serve, too. */
   consumer?: () => ConsumerHandle | undefined;
@@ -113,19 +117,22 @@ interface Mount {
 
 /** Builds the web process's `Service`. Throws a `ConfigurationError` if the settings are invalid. */
 export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig, mount?: Mount): Service<Addresses> {
-  const { warnings = [], notify: channels = [], sources = {} } = config;
+  const { warnings = [], notify: channels = [], sources = {}, teams = NO_TEAMS } = config;
   checkBrokerSettings(kinds, env);
-  const configuration = readWebConfiguration(withAttemptLog(kinds, env));
+  const configuration = readWebConfiguration(withAttemptLog(kinds, env), teams);
   checkForWeb(kinds);
   checkRetention(kinds, env, 'web');
   checkChannels(channels);
   checkForBroker(kinds, configuration.rabbitmq);
   const lanes = lanesOf(kinds);
   const link = config.hasLoginLink ? createLoginLink() : undefined;
-  const outside = (mount ?? link)?.authenticator;
+  const hasFirstOperator = !mount && !link;
   const login = {
     ...configuration.login,
-    ...(outside && ({ reading: 'private', outside, hasLink: link !== undefined } as const)),
+    ...(mount && { outside: mount.authenticator }),
+    ...(!hasFirstOperator && ({ reading: 'private' } as const)),
+    link: link?.authenticator,
+    teams,
   };
   const { stopTimeout, destinationUrl, maxAttempts, rabbitmq, secretsFolder } = configuration;
 
@@ -137,10 +144,9 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const registry = createMetricsRegistry({}, host);
     const metrics = createWebMetrics(registry, kinds);
     const passwords = createPasswords();
-    // Without a password login, there is no need to persist a signing secret.
-    const signingSecret = outside
-      ? randomUUID()
-      : (configuration.signingSecret ?? (await readSigningSecret(secretsFolder)));
+    // A process with a login link must run without a writable folder, so by default its sessions end when it stops.
+    const signingSecret =
+      configuration.signingSecret ?? (hasFirstOperator ? await readSigningSecret(secretsFolder) : randomUUID());
 
     const statementTimeout = responseTimeout(STATEMENT_TIMEOUT);
     const timeouts = { statementTimeout, queryTimeout: statementTimeout + 3_000 };
@@ -168,6 +174,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const upgrade = createUpgradeGate(pool);
     const feed = createFeed({ copyId: randomUUID(), maxAttempts, now: Date.now() });
     const clients = createFeedClients({ metrics, logger });
+    const teamFeeds = createTeamFeeds(maxAttempts);
+    const readOwnership = createOwnershipReader(pool, kinds, teams);
     const readSchedulerCounts = createSchedulerCounter(pool, deskPool);
     const isPrivate = Boolean(env[PRIVATE_BROKER_VARIABLE]);
     const parts = { ...configuration, pool, kinds, lanes, attemptLog, readSchedulerCounts, isPrivate, logger };
@@ -206,6 +214,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const app = await createApp({
       ...services,
       health,
+      readOwnership,
+      feedOfTeams: teamFeeds.of,
       learnHidden,
       requireUpgraded: upgrade.requireDone,
       locate,
@@ -250,7 +260,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
         await learnVirtualHosts(pool, kinds);
         hasJoined = true;
         await transport.approve?.();
-        if (!outside) await ensureFirstOperator({ pool, passwords, logger }, configuration.operator, secretsFolder);
+        if (hasFirstOperator)
+          await ensureFirstOperator({ pool, passwords, logger }, configuration.operator, secretsFolder);
       },
       onState: (reason) => {
         if (notReady !== undefined) notReady = reason;
@@ -284,6 +295,9 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       monitor.task,
       monitor.snapshotsTask,
       ...webParts.map((part) => part.feedTask?.({ ...audience, pool: countingPool, maxAttempts })),
+      teams.size > 0
+        ? teamFeedsTask(teamFeeds, { ...audience, pool: countingPool, maxAttempts, clients, teams, readOwnership })
+        : undefined,
       ...sourceApis.map((api) => extraRowsTask(api, { ...comparing, prefix: rabbitmq.prefix })),
       ...sourceApis.map((api) => spotCheckTask(api, comparing)),
       verifyTask({ ...comparing, sourceApis, interval: verifyInterval }),

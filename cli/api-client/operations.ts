@@ -5,6 +5,7 @@ import type * as schemas from '../../apis/web/dead-letters/operations.ts';
 import type { AuditPage } from '../../apis/web/access/audit.ts';
 import type { Overview } from '../../apis/web/status/schema.ts';
 import { counted } from '../../runtime/progress.ts';
+import { listOf } from '../../rabbitmq/hazards/hazard.ts';
 import type { ListOptions, WaitOptions } from '../web-command.ts';
 import { list, readId } from './lists.ts';
 import type { Terminal } from './terminal.ts';
@@ -81,6 +82,7 @@ export const OPERATION_COLUMNS: Column<Operation>[] = [
   { title: 'ID', of: ({ id }) => id },
   { title: 'started', of: ({ started_at: at }) => ago(at), isRight: true },
   { title: 'action', of: ({ kind }) => kind },
+  { title: 'queues', of: ({ queues }) => listOf(queues), isOptional: true },
   { title: 'to', of: ({ to }) => to, isOptional: true },
   { title: 'state', of: stateOf },
   { title: 'messages', of: (operation) => `${countsOf(operation)} (by ${operation.actor})`, isText: true },
@@ -239,6 +241,7 @@ export const listAudit = (terminal: Terminal, { limit }: ListOptions): Promise<n
       { title: 'time', of: ({ at }) => moment(at) },
       { title: 'by', of: ({ actor }) => actor },
       { title: 'action', of: ({ action }) => action },
+      { title: 'queues', of: ({ queues = [] }) => listOf(queues), isOptional: true },
       { title: 'detail', of: ({ detail }) => JSON.stringify(detail), isText: true },
     ],
   });

@@ -4,7 +4,7 @@ import type { LetterGroup } from '../../apis/web/dead-letters/dead-letters.ts';
 import { sourceOfTitle } from '../../messages/source-title.ts';
 import { listOf } from '../../rabbitmq/hazards/hazard.ts';
 import { isId, type Listed, mistake, readId, readList } from './lists.ts';
-import { readQueues } from '../desk/queues.ts';
+import { chooseQueues } from '../desk/queues.ts';
 import type { Terminal } from './terminal.ts';
 import { ago, type Column, table } from './text.ts';
 
@@ -69,23 +69,23 @@ export function readIds(ids: readonly string[], options: FilterOptions): string[
   return [...new Set(ids.map(readId))];
 }
 
-/** The API takes one name in `kind` or `queue`, and several in `kinds` or `queues`. */
-function oneOrSeveral(field: 'kind' | 'queue', given: string | string[] = []): Filter {
+/** The API takes one name in `kind`, and several in `kinds`. */
+function chooseKinds(given: string | string[] = []): Filter {
   const names = [...new Set([given].flat())];
-  return names.length > 1 ? { [`${field}s`]: names } : { [field]: names[0] };
+  return names.length > 1 ? { kinds: names } : { kind: names[0] };
 }
 
 /** Builds the API filter. Rejects unless `--cause`, if given, matches exactly one cause among the selected dead letters. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
   const { kind, queue, fate, cause, source, reason, title, search, where, since, until, discarded } = options;
-  if (!discarded && !('again' in options)) for (const name of [queue ?? []].flat()) await checkQueue(terminal, name);
+  const queues = await chooseQueues(terminal, queue, { mayBeUnlisted: discarded === true || 'again' in options });
   if (search !== undefined && !(await terminal.web.tryLogin()))
     terminal.note('Without a login, a search only reads titles and errors. Set INGESTION_TOKEN.');
   const state = discarded ? 'discarded' : 'dead';
   const filter = {
     state,
-    ...oneOrSeveral('kind', kind),
-    ...oneOrSeveral('queue', queue),
+    ...chooseKinds(kind),
+    ...queues,
     fate,
     source: source && sourceOfTitle(source),
     reason,
@@ -112,18 +112,6 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
     throw mistake(`--cause "${cause}" matches no cause, because no ${state} letter is selected.`);
   throw mistake(
     `--cause "${cause}" matches no cause of the selected letters. The most frequent are:\n${listed(causes)}`,
-  );
-}
-
-/** A misspelled queue would look like one without dead letters. */
-async function checkQueue(terminal: Terminal, name: string): Promise<void> {
-  const { rows: queues } = await readQueues(terminal, Infinity);
-  if (queues.some(({ queue }) => queue === name)) return;
-  const feeders = queues.flatMap(({ queue, dead_letter_queues: fed }) => (fed.includes(name) ? queue : []));
-  throw mistake(
-    feeders.length > 0
-      ? `${name} is a dead-letter queue. --queue takes the queue in which the letters died: ${listOf(feeders)}`
-      : `We have no dead letters of queue ${name}, and don't watch it.${name.includes('@') ? ' In the virtual host of RABBITMQ_URL, leave out the @.' : ''} "order-ingestion dead-letters queues" lists the queues.`,
   );
 }
 

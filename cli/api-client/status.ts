@@ -1,13 +1,14 @@
 // Shows whether anything is wrong. The verdict is printed last, so that it does not scroll out of view.
 import { titleOfSource } from '../../messages/source-title.ts';
 import { verdictOf } from './balance.ts';
+import type { QueueQuery } from '../../apis/web/desk/queue-choice.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import { EXIT, WebError } from './client.ts';
 import type { KindOverview, Overview, Problem, ScheduleOverview, TableOverview } from '../../apis/web/status/schema.ts';
 import { BLOCKED_COLUMNS, type BlockedGroup, type Lane, LANE_COLUMNS } from './lanes.ts';
 import { mistake, readList } from './lists.ts';
 import { isOpen, type Operation, OPERATION_COLUMNS } from './operations.ts';
-import { QUEUE_COLUMNS, readQueues } from '../desk/queues.ts';
+import { chooseQueues, QUEUE_COLUMNS, readQueues } from '../desk/queues.ts';
 import { CAUSE_COLUMNS, readCauses, shortId } from './selection.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, duration, fields, moment, number, section, table, wrap } from './text.ts';
@@ -81,23 +82,31 @@ const BALANCE_COLUMNS: Column<Balance['sources'][number]>[] = [
   { title: 'difference', of: ({ difference }) => difference, isRight: true },
 ];
 
-export async function showStatus(terminal: Terminal, { kind }: { kind?: string }): Promise<number> {
+export async function showStatus(
+  terminal: Terminal,
+  { kind, queue }: { kind?: string; queue?: string[] },
+): Promise<number> {
   const { web, width, command } = terminal;
+  const chosen = await chooseQueues(terminal, queue);
   // Send one request on its own first, so that the parallel requests below don't each try to log in.
-  const overview = narrowed(await web.get<Overview>('/v0/overview'), kind);
+  const overview = narrowed(await web.get<Overview>('/v0/overview', chosen), kind);
+  // Lanes and groups belong to the whole system, which a member of teams may not read.
+  const isWhole = !overview.some_queues;
   const [all, causes, blocked, latest, balance, days, queues] = await Promise.all([
-    web.get<{ lanes: Lane[] }>('/v0/lanes'),
-    readCauses(terminal, { state: 'dead', kind }, MAX.causes),
-    readList<BlockedGroup>(terminal, { path: '/v0/blocked-groups', field: 'groups', limit: MAX.groups }),
+    isWhole ? web.get<{ lanes: Lane[] }>('/v0/lanes') : { lanes: [] },
+    readCauses(terminal, { state: 'dead', kind, ...chosen }, MAX.causes),
+    isWhole
+      ? readList<BlockedGroup>(terminal, { path: '/v0/blocked-groups', field: 'groups', limit: MAX.groups })
+      : { rows: [], more: false },
     readList<Operation>(terminal, {
       path: '/v0/operations',
       field: 'operations',
-      query: { kind },
+      query: { kind, ...chosen },
       limit: MAX.operations,
     }),
-    readBalance(terminal),
+    readBalance(terminal, chosen),
     kind === undefined ? undefined : readDays(terminal, kind),
-    overview.foreign && kind === undefined ? readQueues(terminal, MAX.queues) : undefined,
+    overview.foreign && kind === undefined ? readQueues(terminal, MAX.queues, chosen) : undefined,
   ]);
   const lanes = all.lanes.filter(({ kinds }) => kind === undefined || kinds.includes(kind));
   const groups = blocked.rows.filter(({ dead_letter: letter }) => kind === undefined || letter.kind === kind);
@@ -168,6 +177,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
 /** Narrows the overview to a single kind and its tables. Throws if there is no such kind. */
 function narrowed(overview: Overview, name: string | undefined): Overview {
   if (name === undefined) return overview;
+  if (overview.some_queues) throw mistake('A member of teams cannot see whole kinds. Use --queue instead of --kind.');
   const kinds = overview.kinds.filter(({ kind }) => kind === name);
   if (kinds.length > 0) return { ...overview, kinds, tables: overview.tables.filter(({ kind }) => kind === name) };
   throw mistake(`There is no kind "${name}". The kinds are: ${overview.kinds.map(({ kind }) => kind).join(', ')}`);
@@ -193,9 +203,12 @@ function problemsIn({ problems, kinds, tables }: Overview): (Problem & { kind: s
 }
 
 /** Reports API errors instead of throwing, because the rest of the status is still useful without the balance. */
-async function readBalance({ web }: Terminal): Promise<{ code: number; text: string; balance: Balance | null }> {
+async function readBalance(
+  { web }: Terminal,
+  chosen: QueueQuery,
+): Promise<{ code: number; text: string; balance: Balance | null }> {
   try {
-    const balance = await web.get<Balance>('/v0/balance');
+    const balance = await web.get<Balance>('/v0/balance', chosen);
     return { ...verdictOf(balance), balance };
   } catch (error) {
     if (!(error instanceof WebError)) throw error;

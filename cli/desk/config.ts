@@ -17,9 +17,10 @@ import { openProject } from '../project.ts';
 
 const KEEP = { stored: '30d', discarded: '90d' };
 
-const optionsOf = ({ take = [], vhost, retry, noRetry, watch, hide, link }: DeskFlags) => ({
+const optionsOf = ({ take = [], vhost, leave, retry, noRetry, watch, hide, link }: DeskFlags) => ({
   patterns: take,
   ...(vhost && { virtualHosts: vhost }),
+  ...(leave && { leave }),
   ...(retry && { retries: { attempts: retry.length + 1, delays: retry } }),
   ...(noRetry && { retriesByQueue: Object.fromEntries(noRetry.map((pattern) => [pattern, false] as const)) }),
   ...(watch && { watch }),
@@ -55,6 +56,7 @@ export async function needsOwnQueues(env: NodeJS.ProcessEnv): Promise<boolean> {
 export const definitionOf = (flags: DeskFlags, env: NodeJS.ProcessEnv, broker: boolean) => ({
   broker,
   kinds: [deadLettersOf(DESK_KIND, optionsOf(flags))],
+  ...(flags.team && { teams: flags.team }),
   keep: KEEP,
   notify: channelsIn(env).map(({ channel }) => channel),
   settings: SETTINGS,
@@ -94,13 +96,13 @@ export async function openProjectOrDesk(): ReturnType<typeof openProject> {
 export async function sourceOf(flags: DeskFlags, env: NodeJS.ProcessEnv): Promise<string> {
   const broker = await needsOwnQueues(env).catch(() => false);
   const channels = channelsIn(env);
-  return `// ${broker ? 'Set ATTEMPT_LOG_URL to the value of DESTINATION_DATABASE_URL, and run' : 'Run'} the commands consumer and web.
+  return `// Run it with: order-ingestion desk --config FILE
 import { ${['deadLettersOf', 'defineConfig', ...channels.map(({ name }) => name)].join(', ')} } from 'order-ingestion';
 
 export default defineConfig({
   broker: ${String(broker)},
   // The letters of the desk are stored under this name, so keep it.
-  kinds: [deadLettersOf(${escapedJson(DESK_KIND)}, ${escapedJson(optionsOf(flags))})],
+  kinds: [deadLettersOf(${escapedJson(DESK_KIND)}, ${escapedJson(optionsOf(flags))})],${flags.team ? `\n  teams: ${escapedJson(flags.team)},` : ''}
   keep: ${escapedJson(KEEP)},
   notify: [${channels.map(({ code }) => code).join(', ')}],
   settings: ${escapedJson(SETTINGS)},

@@ -28,7 +28,7 @@ export async function examineDesk(flags: DeskFlags, given: NodeJS.ProcessEnv): P
   if (findings.some(({ status }) => status === 'problem')) return findings;
   try {
     for (const warning of (await checkPatterns(flags, given)).warnings) report.warning('start', warning);
-    await requireOwnBroker(flags, config.kinds, env, url);
+    await requireOwnBroker(config.kinds, env, url);
     report.ok('start', 'the command desk can start with these flags');
   } catch (error) {
     report.problem('start', reasonOf(error));

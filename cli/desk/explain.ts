@@ -69,8 +69,11 @@ export async function explainLetters(terminal: Terminal, options: FilterOptions)
     throw mistake(
       'Say which letters to explain, with --queue or --cause. "order-ingestion dead-letters queues" lists the queues.',
     );
-  const { queue, queues, cause_key, kind, kinds, source, died_from, died_before } = await readFilter(terminal, options);
-  const filter = { queue, queues, cause_key, kind, kinds, source, died_from, died_before };
+  const { queue, queues, queue_patterns, cause_key, kind, kinds, source, died_from, died_before } = await readFilter(
+    terminal,
+    options,
+  );
+  const filter = { queue, queues, queue_patterns, cause_key, kind, kinds, source, died_from, died_before };
   // A script needs exact counts more than a quick answer.
   const found = await terminal.web.get<Explanation>('/v0/dead-letters/explanation', {
     ...filter,
@@ -78,7 +81,7 @@ export async function explainLetters(terminal: Terminal, options: FilterOptions)
   });
   const [largest] = found.groups;
   const given = {
-    queue: queues ?? queue,
+    queue: options.queue,
     cause: cause_key,
     kind: kinds ?? kind,
     source,

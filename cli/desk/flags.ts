@@ -1,12 +1,15 @@
 // Defines the flags that replace a config for the desk. Both `desk` and `doctor` accept them.
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { LONGEST_DELAY } from '../../messages/failure.ts';
+import { faultOfTeamName } from '../../messages/teams.ts';
 import { faultOfLink } from '../../desk/fields/links.ts';
 import { ConfigurationError, isDuration, parseDuration } from '../../runtime/configuration.ts';
 
 export interface DeskFlags {
   take?: string[];
   vhost?: string[];
+  leave?: string[];
+  team?: Record<string, { queues: string[] }>;
   retry?: string[];
   noRetry?: string[];
   watch?: string;
@@ -17,6 +20,22 @@ export interface DeskFlags {
 function addName(name: string, earlier: string[] = []): string[] {
   if (name === '') throw new InvalidArgumentError('It must not be empty.');
   return [...earlier, name];
+}
+
+function addPattern(pattern: string, earlier: string[] = []): string[] {
+  if (pattern.startsWith('@')) throw new InvalidArgumentError(`For all queues of a virtual host, write '*${pattern}'.`);
+  return addName(pattern, earlier);
+}
+
+function addTeam(text: string, earlier: DeskFlags['team'] = {}): DeskFlags['team'] {
+  const [, name, list = ''] = /^([^=]*)=(.*)$/s.exec(text) ?? [];
+  const patterns = list.split(',').map((pattern) => pattern.trim());
+  if (name === undefined || patterns.includes(''))
+    throw new InvalidArgumentError("It must be a name and patterns for queues, as in 'billing=billing.*,*@billing'.");
+  const fault = faultOfTeamName(name);
+  if (fault !== undefined) throw new InvalidArgumentError(`${fault}.`);
+  const before = Object.hasOwn(earlier, name) ? earlier[name]?.queues : undefined;
+  return { ...earlier, [name]: { queues: patterns.reduce((all, one) => addPattern(one, all), before ?? []) } };
 }
 
 function readDelays(text: string): string[] {
@@ -62,6 +81,16 @@ export const withDeskFlags = (command: Command): Command =>
       addName,
     )
     .option(
+      '--leave <pattern>',
+      "keeps the dead-letter queues that match out of --take, such as 'legacy.*', or a virtual host, such as '*@staging'. It can be repeated",
+      addPattern,
+    )
+    .option(
+      '--team <name=patterns>',
+      "gives a team the queues that match, such as 'billing=billing.*,*@billing'. Its members only see those. It can be repeated",
+      addTeam,
+    )
+    .option(
       '--retry <delays>',
       'sends a rejected message back after each of these delays, such as 10s,1m,10m',
       readDelays,
@@ -80,7 +109,9 @@ export const withDeskFlags = (command: Command): Command =>
     );
 
 /** Throws a `ConfigurationError` if a flag would have no effect. */
-export function checkDeskFlags({ take, retry, noRetry: exempt, watch, hide, link }: DeskFlags): void {
-  if (!take && (retry ?? exempt ?? watch ?? hide ?? link))
-    throw new ConfigurationError("--retry, --no-retry, --watch, --hide and --link need --take, as in --take '*'");
+export function checkDeskFlags({ take, leave, team, retry, noRetry: exempt, watch, hide, link }: DeskFlags): void {
+  if (!take && (leave ?? team ?? retry ?? exempt ?? watch ?? hide ?? link))
+    throw new ConfigurationError(
+      "--leave, --team, --retry, --no-retry, --watch, --hide and --link need --take, as in --take '*'",
+    );
 }

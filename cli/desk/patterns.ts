@@ -10,7 +10,7 @@ import {
 import type { Pool } from '../../db/pool.ts';
 import { matchesQueue } from '../../messages/virtual-hosts.ts';
 import { brokerIn, homeOf, withDatabase } from '../../desk/plan/look.ts';
-import { findUnmatched } from '../../desk/plan/read.ts';
+import { findUnmatched, type QueuePatterns } from '../../desk/plan/read.ts';
 import { matchesNothing } from '../../desk/plan/matches.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { retry } from '../../runtime/keep-running.ts';
@@ -20,18 +20,23 @@ import type { DeskFlags } from './flags.ts';
 import { settingsIn } from './settings.ts';
 import { plain } from '../api-client/text.ts';
 
-const patternsOf = (take: readonly string[], noRetry: readonly string[]): FlagPattern[] => [
-  ...take.map((pattern) => ({ flag: '--take' as const, pattern })),
-  ...noRetry.map((pattern) => ({ flag: '--no-retry' as const, pattern })),
+const patternsOf = ({ deadLetterQueues, services, left }: QueuePatterns): FlagPattern[] => [
+  ...deadLetterQueues.map((pattern) => ({ flag: '--take' as const, pattern })),
+  ...services.map((pattern) => ({ flag: '--no-retry' as const, pattern })),
+  ...left.map((pattern) => ({ flag: '--leave' as const, pattern })),
 ];
 
 const isAmong = (patterns: readonly FlagPattern[], { flag, pattern }: FlagPattern): boolean =>
   patterns.some((one) => one.flag === flag && one.pattern === pattern);
 
-const describeTypo = ({ flag, pattern }: FlagPattern): string =>
-  flag === '--take'
-    ? `--take: ${matchesNothing(pattern)}`
-    : `--no-retry: the pattern ${JSON.stringify(pattern)} matches no queue of a service. Name the queue in which the messages die, and not its dead-letter queue`;
+const TYPOS: Record<FlagPattern['flag'], (pattern: string) => string> = {
+  '--take': matchesNothing,
+  '--no-retry': (pattern) =>
+    `the pattern ${JSON.stringify(pattern)} matches no queue of a service. Name the queue in which the messages die, and not its dead-letter queue`,
+  '--leave': (pattern) =>
+    `the pattern ${JSON.stringify(pattern)} matches no dead-letter queue. Name the queue that holds the failed messages, or write '*@NAME' for a virtual host`,
+};
+const describeTypo = ({ flag, pattern }: FlagPattern): string => `${flag}: ${TYPOS[flag](pattern)}`;
 
 const describeRetired = ({ flag, pattern }: FlagPattern): string =>
   `${flag}: the pattern ${JSON.stringify(pattern)} no longer matches a queue. If that queue is gone for good, remove the flag`;
@@ -46,7 +51,7 @@ async function findTypo(pool: Pool, unmatched: readonly FlagPattern[], home: str
   const matches = (pattern: string, name: string) =>
     matchesQueue(pattern, { name, virtualHost: home }) || fits(`${pattern}@*`.split('*'), name);
   return unknown.find(({ flag, pattern }) =>
-    flag === '--take'
+    flag !== '--no-retry'
       ? !queues.some(({ takenFrom }) => matches(pattern, takenFrom))
       : !queues.some(({ takenFrom, diedIn }) => diedIn !== takenFrom && matches(pattern, diedIn)),
   );
@@ -60,17 +65,17 @@ export interface CheckedPatterns {
 
 /**
  * Rejects with a `ConfigurationError` if a pattern has never matched. With a typo in `--no-retry`, we would retry messages that must not
- * run twice.
+ * run twice. With one in `--leave`, we would take a queue that is not for us.
  */
 export async function checkPatterns(
-  { take = [], noRetry = [], vhost }: DeskFlags,
+  { take = [], noRetry = [], leave = [], vhost }: DeskFlags,
   env: NodeJS.ProcessEnv,
 ): Promise<CheckedPatterns> {
   const settings = settingsIn(env);
-  const deadLetterQueues = take.filter((pattern) => pattern !== '*');
-  const found = await findUnmatched(settings, { deadLetterQueues, services: noRetry }, vhost);
+  const patterns = { deadLetterQueues: take.filter((pattern) => pattern !== '*'), services: noRetry, left: leave };
+  const found = await findUnmatched(settings, patterns, vhost);
   if (!found) return { matched: [], warnings: [] };
-  const unmatched = patternsOf(found.deadLetterQueues, found.services);
+  const unmatched = patternsOf(found);
   const url = destinationIn(settings);
   const typo =
     url === undefined || unmatched.length === 0
@@ -78,7 +83,7 @@ export async function checkPatterns(
       : await withDatabase(url, 'desk: checking', (pool) => findTypo(pool, unmatched, homeOf(brokerIn(settings))));
   if (typo) throw new ConfigurationError(plain(describeTypo(typo)));
   return {
-    matched: patternsOf(deadLetterQueues, noRetry).filter((one) => !isAmong(unmatched, one)),
+    matched: patternsOf(patterns).filter((one) => !isAmong(unmatched, one)),
     warnings: unmatched.map((one) => plain(describeRetired(one))),
   };
 }

@@ -29,8 +29,21 @@ export async function printPlan(given: NodeJS.ProcessEnv, { vhost, json, definit
         process.stderr.write(`Virtual host ${plain(one.virtual_host)} is left out: ${plain(one.error)}\n`);
     print(escapedJson(definitionsOf(plans), 2));
   } else if (json) print(escapedJson(vhost ? { virtual_hosts: all } : all[0], 2));
-  else print(describePlans(all, vhost, process.stdout.isTTY ? process.stdout.columns : Infinity));
+  else print(describePlans(all, vhost, widthOfOutput()));
 }
+
+export const widthOfOutput = (): number => (process.stdout.isTTY ? process.stdout.columns : Infinity);
+
+export const describeEach = <One extends PlanOfHost>(
+  all: readonly (One | ClosedHost)[],
+  hasHeadings: boolean,
+  width: number,
+  describe: (plan: One) => string[],
+): string[] =>
+  all.flatMap((one) => [
+    ...(hasHeadings ? [`== Virtual host ${plain(one.virtual_host)} ==`, ''] : []),
+    ...('error' in one ? [...wrap(`We leave it alone: ${one.error}`, width), ''] : describe(one)),
+  ]);
 
 function describePlans(
   all: readonly (PlanOfHost | ClosedHost)[],
@@ -39,9 +52,11 @@ function describePlans(
 ): string {
   const isWorthIt = all.some((one) => !('error' in one) && canTake(one));
   return [
-    ...all.flatMap((one) => [
-      ...(patterns ? [`== Virtual host ${plain(one.virtual_host)} ==`, ''] : []),
-      ...('error' in one ? [...wrap(`We leave it alone: ${one.error}`, width), ''] : describePlan(one, width)),
+    ...describeEach(all, patterns !== undefined, width, (plan) => [
+      ...(plan.dead_letter_queues.length === 0
+        ? [`No queue of virtual host ${plain(plan.virtual_host)} has a dead-letter queue.`, '']
+        : []),
+      ...describePlan(plan, width, 'DEAD-LETTER QUEUES THAT WE CAN TAKE'),
     ]),
     `Nothing was changed.${isWorthIt ? ` To take the dead-letter queues, add: --take '*' --retry 10s,1m,10m` : ''}`,
   ].join('\n');
@@ -59,8 +74,9 @@ function describePermissions({
   );
 }
 
-function describePlan(plan: PlanOfHost, width: number): string[] {
-  const { virtual_host: vhost, dead_letter_queues: found } = plan;
+/** `title` is that of the queues without an obstacle, and `more` follows the lists of queues. */
+export function describePlan(plan: PlanOfHost, width: number, title: string, more: readonly string[] = []): string[] {
+  const { dead_letter_queues: found } = plan;
   const entry = (headline: string, details: readonly string[]) => [
     `  ${plain(headline)}`,
     ...details.flatMap((text) => wrap(`${text}.`, width, '      ')),
@@ -69,12 +85,14 @@ function describePlan(plan: PlanOfHost, width: number): string[] {
     found
       .filter(isInSection)
       .flatMap(({ queue, from, messages, obstacle, notes }) =>
-        entry(`${queue}: ${number(messages)} ready, from ${listOf(from)}`, obstacle === null ? notes : [obstacle]),
+        entry(
+          `${queue}: ${number(messages)} ready${from.length > 0 ? `, from ${listOf(from)}` : ''}`,
+          obstacle === null ? notes : [obstacle],
+        ),
       );
   return [
-    ...(found.length === 0 ? [`No queue of virtual host ${plain(vhost)} has a dead-letter queue.`, ''] : []),
     ...section(
-      'DEAD-LETTER QUEUES THAT WE CAN TAKE',
+      title,
       listed(({ obstacle }) => obstacle === null),
     ),
     ...section(
@@ -85,6 +103,7 @@ function describePlan(plan: PlanOfHost, width: number): string[] {
       'QUEUES THAT WE WOULD LEAVE ALONE',
       listed((one) => one.obstacle !== null && !one.needs_answer),
     ),
+    ...more,
     ...(plan.sees_pollers ? [] : [...wrap(NO_STATISTICS, width), '']),
     ...describeAdvice(plan, width),
     ...describePermissions(plan),

@@ -1,7 +1,7 @@
-// Implements `desk --take`.
+// Implements `desk --take` and `desk --config`.
 import { webService } from '../../apis/web/process.ts';
 import { destinationIn } from '../../config/database.ts';
-import { environmentOf } from '../../config/define.ts';
+import { type Config, environmentOf } from '../../config/define.ts';
 import { forConsumer } from '../../config/start-options.ts';
 import { consumerService } from '../../consumer/process.ts';
 import { requireDatabase } from '../../doctor/before-start.ts';
@@ -10,14 +10,16 @@ import type { Kinds } from '../../messages/message-kind.ts';
 import { adaptKinds } from '../../plugins/preset/adapt.ts';
 import { canEnterHome } from '../../desk/plan/look.ts';
 import { requireOwnOrigin } from '../../desk/plan/move.ts';
+import { queuesOf } from '../../rabbitmq/foreign/queue.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { deskFolder } from '../../runtime/data-folder.ts';
 import type { ConsumerHandle } from '../../runtime/embedded.ts';
 import { runProcess } from '../../runtime/lifecycle.ts';
 import { definitionOf, needsOwnQueues } from './config.ts';
+import { withDeskDefaults } from './config-file.ts';
 import type { DeskFlags } from './flags.ts';
 import { describeLogin } from './login.ts';
-import { checkPatterns, rememberMatches } from './patterns.ts';
+import { type CheckedPatterns, checkPatterns, rememberMatches } from './patterns.ts';
 import { settingsIn } from './settings.ts';
 import { print } from '../output.ts';
 
@@ -29,26 +31,36 @@ export function databaseIn(env: NodeJS.ProcessEnv): Promise<string> {
 }
 
 /** Rejects with a `ConfigurationError` if the database belongs to another virtual host, or the virtual host to another database. */
-export async function requireOwnBroker(
-  { vhost }: DeskFlags,
-  kinds: Kinds,
-  env: NodeJS.ProcessEnv,
-  url: string,
-): Promise<void> {
-  // With `--vhost`, each reader checks its own virtual host, so that a problem in one does not stop the others.
-  if (vhost && !(await canEnterHome(env, vhost))) return;
-  for (const kind of kinds.values()) await requireOwnOrigin(url, kind, env);
+export async function requireOwnBroker(kinds: Kinds, env: NodeJS.ProcessEnv, url: string): Promise<void> {
+  for (const { kind, queue } of queuesOf(kinds, 'dead letters')) {
+    const { virtualHosts, leave } = queue;
+    // With several virtual hosts, each reader checks its own, so that a problem in one does not stop the others.
+    if (!virtualHosts || (await canEnterHome(env, virtualHosts, leave))) await requireOwnOrigin(url, kind, env);
+  }
+}
+
+export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Promise<void> {
+  const patterns = await checkPatterns(flags, given);
+  const url = await databaseIn(settingsIn(given));
+  await runDesk(defineConfig(definitionOf(flags, given, await needsOwnQueues(given))), given, url, patterns);
+}
+
+export async function runConfig(config: Config, given: NodeJS.ProcessEnv): Promise<void> {
+  const url = await databaseIn(environmentOf(config, given));
+  await runDesk(await withDeskDefaults(config, given), given, url, { matched: [], warnings: [] });
 }
 
 /** Runs a consumer and a web process in this process, until it is stopped. */
-export async function takeQueues(flags: DeskFlags, given: NodeJS.ProcessEnv): Promise<void> {
-  const { matched, warnings } = await checkPatterns(flags, given);
-  const url = await databaseIn(settingsIn(given));
-  const config = defineConfig(definitionOf(flags, given, await needsOwnQueues(given)));
+async function runDesk(
+  config: Config,
+  given: NodeJS.ProcessEnv,
+  url: string,
+  { matched, warnings }: CheckedPatterns,
+): Promise<void> {
   const own = environmentOf(config, given);
   // We check this before the consumer starts. It would mark the wrong virtual host as ours, and then report that the broker has lost its
   // data.
-  await requireOwnBroker(flags, config.kinds, own, url);
+  await requireOwnBroker(config.kinds, own, url);
   // The web process serves the consumer's health, too.
   const env = { ...own, ATTEMPT_LOG_URL: own.ATTEMPT_LOG_URL ?? url, CONSUMER_HTTP_PORT: undefined };
   const kinds = adaptKinds(config.kinds);

@@ -142,7 +142,7 @@ test('finished messages go when their time is over, unless something still needs
   expect(left.sort()).toEqual(Object.keys(staying).sort());
   for (const table of ['message_bodies', 'follow_ups', 'commands', 'letter_sends'])
     expect(await column(`select message_id from ingestion.${table}`), table).toEqual([]);
-  const offered = await countLetters(pool);
+  const offered = await countLetters(pool, null);
   expect(offered.map(({ kind }) => kind)).not.toContain('unreadable');
   expect(offered.filter(({ kind }) => kind === 'mail').map(({ letters }) => letters)).toEqual([1, 1]);
 });
@@ -316,5 +316,5 @@ test('an expired dead letter counts as discarded, but those of rows and of unfin
     { state: 'dead', messages: 5 },
     { state: 'discarded', messages: 4 },
   ]);
-  expect((await countLetters(pool)).map(({ kind }) => kind)).not.toContain('fax');
+  expect((await countLetters(pool, null)).map(({ kind }) => kind)).not.toContain('fax');
 });

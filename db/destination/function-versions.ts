@@ -14,4 +14,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   '07949e28078bbce0',
   'c3a990b205ef52b3',
   '5223e25d04dd9290',
+  '56a884561098f17a',
 ];

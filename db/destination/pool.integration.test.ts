@@ -115,8 +115,8 @@ test('no statement scans a whole table, even if it was planned while the table w
     }
     expect((await orders.readOrdersOfProduct(pool, best?.key ?? '', 10_000)).orders).not.toEqual([]);
     for (const filter of [{}, { state: 'dead' }, { source: 'system_2' }, { product: 'cup' }] as const) {
-      await readDeadLetters(pool, { filter }, { order: 'newest', limit: 10, after: undefined });
-      await readLetterGroups(pool, { filter }, 10, undefined);
+      await readDeadLetters(pool, { scope: null, filter }, { order: 'newest', limit: 10, after: undefined });
+      await readLetterGroups(pool, { scope: null, filter }, 10, undefined);
     }
   }
   expect(await scans()).toEqual(before);

@@ -22,10 +22,11 @@ CREATE INDEX acts_by_message ON ingestion.acts USING btree (message_id, at);
 CREATE TABLE ingestion.api_tokens (
   hash bytea NOT NULL, name text NOT NULL, role text NOT NULL,
   created_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), expires_at timestamp with time zone NOT NULL,
-  revoked_at timestamp with time zone, last_used_at timestamp with time zone,
+  revoked_at timestamp with time zone, last_used_at timestamp with time zone, teams text[],
   CONSTRAINT api_tokens_pkey PRIMARY KEY (hash),
   CONSTRAINT api_tokens_name_check CHECK ((name ~ '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$'::text)),
-  CONSTRAINT api_tokens_role_check CHECK ((role = ANY (ARRAY['sender'::text, 'viewer'::text, 'operator'::text])))
+  CONSTRAINT api_tokens_role_check CHECK ((role = ANY (ARRAY['sender'::text, 'viewer'::text, 'operator'::text]))),
+  CONSTRAINT api_tokens_teams_check CHECK ((cardinality(teams) > 0))
 );
 CREATE UNIQUE INDEX api_tokens_by_name ON ingestion.api_tokens USING btree (lower(name)) WHERE (revoked_at IS NULL);
 
@@ -43,9 +44,10 @@ CREATE TRIGGER label_new BEFORE INSERT ON ingestion.arrivals FOR EACH ROW WHEN (
 
 CREATE TABLE ingestion.audit (
   id bigint NOT NULL GENERATED ALWAYS AS IDENTITY, at timestamp with time zone NOT NULL DEFAULT clock_timestamp(),
-  actor text NOT NULL, action text NOT NULL, detail jsonb NOT NULL DEFAULT '{}'::jsonb,
+  actor text NOT NULL, action text NOT NULL, detail jsonb NOT NULL DEFAULT '{}'::jsonb, queues text[],
   CONSTRAINT audit_pkey PRIMARY KEY (id)
 );
+CREATE INDEX audit_of_queues ON ingestion.audit USING btree (id) WHERE (queues IS NOT NULL);
 CREATE INDEX audit_refusals ON ingestion.audit USING btree (at) WHERE (action = ANY (ARRAY['refused'::text, 'login_refused'::text]));
 
 CREATE TABLE ingestion.awaited (
@@ -242,6 +244,11 @@ CREATE TABLE ingestion.letter_fields (
   CONSTRAINT letter_fields_pkey PRIMARY KEY (message_id)
 );
 
+CREATE TABLE ingestion.letter_places (
+  kind text COLLATE "C" NOT NULL, source text COLLATE "C" NOT NULL, died_in text COLLATE "C" NOT NULL,
+  CONSTRAINT letter_places_pkey PRIMARY KEY (kind, source, died_in)
+);
+
 CREATE TABLE ingestion.letter_progress (
   reader uuid NOT NULL, at bigint, reported bigint,
   CONSTRAINT letter_progress_pkey PRIMARY KEY (reader)
@@ -383,6 +390,7 @@ CREATE TABLE ingestion.operations (
   taken integer NOT NULL DEFAULT 0, after_died_at timestamp with time zone, after_message_id uuid,
   kinds text[] NOT NULL DEFAULT '{}'::text[], again boolean NOT NULL DEFAULT false, waits_for_queue text, to_queue text,
   next_send_at timestamp with time zone, waits_since timestamp with time zone,
+  queues text[] NOT NULL DEFAULT '{}'::text[], only_letters boolean NOT NULL DEFAULT false, allowed_targets text[],
   CONSTRAINT operations_pkey PRIMARY KEY (id),
   CONSTRAINT operations_act_check CHECK ((act = ANY (ARRAY['redrive'::text, 'edit'::text, 'discard'::text, 'restore'::text, 'rebuild'::text]))),
   CONSTRAINT operations_max_dead_share_check CHECK (((max_dead_share >= (0)::double precision) AND (max_dead_share <= (1)::double precision))),
@@ -411,7 +419,7 @@ CREATE TABLE ingestion.pauses (
 );
 
 CREATE TABLE ingestion.previews (
-  id uuid NOT NULL, counted_at timestamp with time zone NOT NULL, message_ids uuid[] NOT NULL,
+  id uuid NOT NULL, counted_at timestamp with time zone NOT NULL, message_ids uuid[] NOT NULL, queues text[],
   CONSTRAINT previews_pkey PRIMARY KEY (id)
 );
 
@@ -477,6 +485,13 @@ CREATE TABLE ingestion.retention (
   rules uuid NOT NULL, part text NOT NULL, page bigint NOT NULL, due_at timestamp with time zone NOT NULL,
   ended_at timestamp with time zone,
   CONSTRAINT retention_pkey PRIMARY KEY (rules)
+);
+
+CREATE TABLE ingestion.retry_controls (
+  queue text NOT NULL, state text NOT NULL, since timestamp with time zone NOT NULL DEFAULT now(), actor text NOT NULL,
+  comment text,
+  CONSTRAINT retry_controls_pkey PRIMARY KEY (queue),
+  CONSTRAINT retry_controls_state_check CHECK ((state = ANY (ARRAY['paused'::text, 'stopped'::text])))
 );
 
 CREATE TABLE ingestion.running (
@@ -551,9 +566,11 @@ CREATE INDEX untrusted_by_publisher ON ingestion.untrusted USING btree (publishe
 CREATE TABLE ingestion.users (
   name text NOT NULL, password_hash text NOT NULL, role text NOT NULL,
   created_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), disabled_at timestamp with time zone,
+  teams text[],
   CONSTRAINT users_pkey PRIMARY KEY (name),
   CONSTRAINT users_name_check CHECK ((name ~ '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$'::text)),
-  CONSTRAINT users_role_check CHECK ((role = ANY (ARRAY['customer'::text, 'viewer'::text, 'operator'::text])))
+  CONSTRAINT users_role_check CHECK ((role = ANY (ARRAY['customer'::text, 'viewer'::text, 'operator'::text]))),
+  CONSTRAINT users_teams_check CHECK ((cardinality(teams) > 0))
 );
 CREATE INDEX users_by_name ON ingestion.users USING btree (lower(name));
 

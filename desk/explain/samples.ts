@@ -2,6 +2,7 @@
 import { SMALL_BODY, withBodies } from '../../db/destination/dead-letters/bodies.ts';
 import { firstLetters } from '../../db/destination/dead-letters/dead-letters.ts';
 import { HAS_UNKNOWN_FATE } from '../../db/destination/dead-letters/fates.ts';
+import type { Scope } from '../../db/destination/dead-letters/scope.ts';
 import { conditionOf, type Selection } from '../../db/destination/dead-letters/selection.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { type Fields, fieldsIn } from '../../messages/fields/fields.ts';
@@ -72,13 +73,14 @@ export function sampleRecovered(
   return rowsOf(pool, sampledOf(ids), [kinds, queues, from, until, limit]);
 }
 
-/** Reads some letters in any state. */
-export const sampleAny = (pool: Pool, limit: number): Promise<SampledLetter[]> =>
-  rowsOf(
-    pool,
-    sampledOf('select message_id from ingestion.letters where body is not null order by 1 limit $1', 'true'),
-    [limit],
-  );
+const ANY_LETTERS = `
+  select message_id from ingestion.letters l
+   where body is not null and ($2::text[] is null or (select died_in from ingestion.messages where message_id = l.message_id) = any ($2))
+   order by 1 limit $1`;
+
+/** Reads some letters of the scope, in any state. */
+export const sampleAny = (pool: Pool, scope: Scope, limit: number): Promise<SampledLetter[]> =>
+  rowsOf(pool, sampledOf(ANY_LETTERS, 'true'), [limit, scope]);
 
 /** A sample leaves out the remaining letters once their lines have this many bytes. */
 const MAX_BYTES = 16 * 1024 * 1024;

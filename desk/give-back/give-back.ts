@@ -6,7 +6,7 @@ import { readOrigin, readVirtualHostNames } from '../store/origins.ts';
 import { prepareDestination } from '../../db/destination/prepare.ts';
 import { isTiedToBroker } from '../../db/destination/recovery/pairing.ts';
 import { type Pool, relationExists } from '../../db/pool.ts';
-import { DESK_KIND, shownName, splitKindName } from '../../messages/virtual-hosts.ts';
+import { DESK_KIND, matchesQueue, shownName, splitKindName } from '../../messages/virtual-hosts.ts';
 import { type BrokerConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { describeHazard, type Hazard, listOf, obstacleIn } from '../../rabbitmq/hazards/hazard.ts';
 import { type Returning, returningHazards, whyWouldExpire } from '../../rabbitmq/hazards/returning.ts';
@@ -39,7 +39,7 @@ export interface GivingBack {
   databaseUrl: string;
   /** Patterns for the virtual hosts. The default is that of the URL. */
   virtualHosts?: readonly string[] | undefined;
-  /** Only gives back the letters that we took from this queue. */
+  /** Only gives back the letters that we took from the queues that match this pattern. */
   queue?: string | undefined;
   /** Gets what would be given back, a description of the virtual hosts, and the number of letters of unknown fate. Resolves with true to go on. */
   confirm: (returns: readonly Return[], place: string, unknownFates: number) => Promise<boolean>;
@@ -104,7 +104,7 @@ const countUnknownFatesIn = (pool: Pool, planned: readonly Planned[]): Promise<n
   countUnknownAmong(pool, hasIdAmong(planned.filter(isOpen).flatMap(({ ids }) => ids)));
 
 const isWanted = (name: string, virtualHost: string, { queue }: GivingBack): boolean =>
-  queue === undefined || queue === name || queue === shownName(name, { virtualHost });
+  queue === undefined || matchesQueue(queue, { name, virtualHost });
 
 /** Without patterns, all kinds are tried at the virtual host of the URL, so that the operator learns where the other letters came from. */
 async function chooseVisits(env: NodeJS.ProcessEnv, pool: Pool, { virtualHosts }: GivingBack): Promise<Visit[]> {
@@ -138,8 +138,9 @@ async function planVisit(env: NodeJS.ProcessEnv, pool: Pool, visit: Visit, optio
       visit.planned = await planReturns(pool, visit, options, refusalOf);
       // A queue can be given back without letters, so that we stop expecting to read it.
       const { queue } = options;
-      const taken = queue !== undefined && visit.planned.length === 0 ? await listTakenQueues(pool, look) : [];
-      for (const name of taken.filter((one) => isWanted(one, visit.virtualHost, options)))
+      const taken = queue === undefined ? [] : await listTakenQueues(pool, look);
+      const withLetters = new Set(visit.planned.map(({ name }) => name));
+      for (const name of taken.filter((one) => !withLetters.has(one) && isWanted(one, visit.virtualHost, options)))
         visit.planned.push({
           kind: DESK_KIND,
           name,

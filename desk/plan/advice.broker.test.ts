@@ -62,8 +62,8 @@ for (const { title, broker } of eachBroker()) {
         error_queues: [{ queue: 'orders_error', take: '*_error', obstacle: null }],
         fix: null,
       });
-      const patterns = { deadLetterQueues: ['orders_error'], services: [] };
-      expect(await findUnmatched(env, patterns, undefined)).toEqual({ deadLetterQueues: [], services: [] });
+      const patterns = { deadLetterQueues: ['orders_error'], services: [], left: [] };
+      expect(await findUnmatched(env, patterns, undefined)).toEqual({ deadLetterQueues: [], services: [], left: [] });
 
       await channel.assertQueue('later');
       const { fix } = await readPlan(env);

@@ -11,6 +11,7 @@ import { LAVINMQ, remedyForRefusal } from '../../rabbitmq/management-refusals.ts
 import { type Survey, takeSurvey } from '../../rabbitmq/survey.ts';
 import {
   isRefusedVirtualHost,
+  leavesVirtualHost,
   listVirtualHosts,
   matchesNoVirtualHost,
   matchesVirtualHost,
@@ -68,9 +69,9 @@ function explainManagement(
 export async function chooseVirtualHosts(
   env: NodeJS.ProcessEnv,
   patterns: readonly string[],
-  { mustMatch = false } = {},
+  { mustMatch = false, leave }: { mustMatch?: boolean; leave?: readonly string[] | undefined } = {},
 ) {
-  const names = await listVirtualHosts(brokerIn(env).replication.management, patterns).catch((error: unknown) =>
+  const names = await listVirtualHosts(brokerIn(env).replication.management, patterns, leave).catch((error: unknown) =>
     explainManagement(error, env, 'the virtual hosts'),
   );
   const [unmatched] = unmatchedAmong(patterns, names);
@@ -107,8 +108,13 @@ export async function withSurvey<T>(
 }
 
 /** Whether the patterns include the virtual host of the URL, and we can use it. */
-export async function canEnterHome(env: NodeJS.ProcessEnv, patterns: readonly string[]): Promise<boolean> {
-  if (!matchesVirtualHost(patterns, homeOf(brokerIn(env)))) return false;
+export async function canEnterHome(
+  env: NodeJS.ProcessEnv,
+  patterns: readonly string[],
+  leave: readonly string[] = [],
+): Promise<boolean> {
+  const home = homeOf(brokerIn(env));
+  if (!matchesVirtualHost(patterns, home) || leavesVirtualHost(leave, home)) return false;
   return withSurvey(env, undefined, () => true).catch((error: unknown) => {
     if (!(error instanceof ConfigurationError)) throw error;
     return false;

@@ -25,6 +25,8 @@ export interface Selection {
   /** Whether a kind without patterns names the queue. */
   isNamed: (queue: string) => boolean;
   retriesOf: RetriesOf;
+  /** Whether the option `leave` keeps a queue out of the patterns that match it. */
+  isLeft?: (queue: string) => boolean;
   /** Whether our user may not read the queue. */
   isForbidden?: (queue: string) => boolean;
 }
@@ -87,12 +89,13 @@ function outageOf({ queue: { name, isDown }, evidence }: Pick<Match, 'queue' | '
 function judge(survey: Survey, candidate: Candidate, selection: Selection, evidenceOf: EvidenceOf) {
   const { queue } = candidate;
   const { name, type, isAutoDelete, consumers } = queue;
-  const { desk, patterns, retriesOf, isForbidden } = selection;
+  const { desk, patterns, retriesOf, isLeft, isForbidden } = selection;
   const isExact = patterns.includes(name);
   const isConventional = patterns.some((pattern) => namesErrorQueue(pattern, queue));
   const [verdict, evidence] = [verdictOf(survey, candidate, evidenceOf, isConventional), evidenceOf(name)];
   const objection = objectionTo(survey, candidate, verdict, { ...evidence, isExact, isConventional });
   const hazards = [
+    isLeft?.(name) && hazard('refuse', `queue ${name} matches --leave`, 'To take it, remove that pattern'),
     isForbidden?.(name) &&
       hazard('refuse', `our user may not read queue ${name}`, 'Allow it with rabbitmqctl set_permissions'),
     ...readingHazards(

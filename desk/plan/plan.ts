@@ -1,4 +1,4 @@
-// Builds the plan of a virtual host. The plan says what the pattern `*` would do with each dead-letter queue, and which queues lose
+// Builds the plan of a virtual host. The plan says what some patterns would do with each dead-letter queue, and which queues lose
 // rejected messages.
 import { describeHazard, obstacleIn } from '../../rabbitmq/hazards/hazard.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
@@ -11,7 +11,7 @@ import type { EvidenceOf, Verdict } from './verdict.ts';
 
 export interface DeadLetterQueue {
   queue: string;
-  /** The queues that dead-letter to it. */
+  /** The queues that dead-letter to it. Empty for an error queue. */
   from: string[];
   verdict: Verdict['is'];
   /** The number of ready messages, or null if the broker does not count them for us. */
@@ -67,10 +67,12 @@ function errorQueueOf({ queue, verdict, evidence, objection, hazards }: Match): 
 export function planOf(survey: Survey, selection: Selection, evidenceOf: EvidenceOf): Plan {
   const { queues, fed } = queuesIn(survey);
   const matches = matchesIn(survey, selection, evidenceOf);
+  // A pattern or a name confirms an error queue, which then needs no advice on how to take it.
+  const isConfirmed = ({ from, isExact, isConventional }: Match) => from.length > 0 || isExact || isConventional;
   return {
-    error_queues: matches.filter(({ from }) => from.length === 0).map(errorQueueOf),
+    error_queues: matches.filter((match) => !isConfirmed(match)).map(errorQueueOf),
     dead_letter_queues: matches
-      .filter(({ from }) => from.length > 0)
+      .filter(isConfirmed)
       .map(({ queue, from, verdict, evidence, objection, hazards, obstacle }) => ({
         ...{ queue: queue.name, from, verdict: verdict.is, messages: evidence.ready ?? null },
         obstacle: obstacle ? describeHazard(obstacle) : null,

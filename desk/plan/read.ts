@@ -6,6 +6,7 @@ import { matchesQueue } from '../../messages/virtual-hosts.ts';
 import { countQueues } from '../../rabbitmq/count-queues.ts';
 import { findMissingToRead } from '../../rabbitmq/permissions.ts';
 import { HIDDEN_CONSUMER } from '../../rabbitmq/survey.ts';
+import { leavesVirtualHost } from '../../rabbitmq/virtual-hosts.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Place } from '../../rabbitmq/foreign/queue.ts';
 import { candidatesIn, targetsIn, unmatchedIn } from './candidates.ts';
@@ -53,10 +54,10 @@ export interface ClosedHost {
   error: string;
 }
 
-async function planFor(look: Look): Promise<PlanOfHost> {
-  const { survey, connection, rabbitmq, place, virtualHost } = look;
+/** By default, this plans for the pattern `*`. */
+export async function planFor(look: Look, selection = selectAll(deskOf(look.rabbitmq))): Promise<PlanOfHost> {
+  const { survey, connection, place, virtualHost } = look;
   if (!survey.hasStatistics) await countConsumers(look);
-  const selection = selectAll(deskOf(rabbitmq));
   const evidenceOf = await observeOnce({ ...selection, place }, look);
   const forbidden = new Set<string>();
   const found = planOf(survey, selection, evidenceOf);
@@ -74,7 +75,11 @@ export const readPlan = (env: NodeJS.ProcessEnv): Promise<PlanOfHost> => withSur
 const LOOKS_AT_ONCE = 4;
 
 /** Reads the plan of each virtual host that matches. If one cannot be used, we report that and continue with the others. */
-async function lookAtEach<T>(env: NodeJS.ProcessEnv, names: readonly string[], use: (look: Look) => T | Promise<T>) {
+export async function lookAtEach<T>(
+  env: NodeJS.ProcessEnv,
+  names: readonly string[],
+  use: (look: Look) => T | Promise<T>,
+) {
   return pLimit(LOOKS_AT_ONCE).map(names, (name) =>
     withSurvey(env, name, use).catch((error: unknown): ClosedHost => {
       if (!(error instanceof ConfigurationError)) throw error;
@@ -90,8 +95,8 @@ export const readPlans = async (
 ): Promise<(PlanOfHost | ClosedHost)[]> =>
   lookAtEach(env, await chooseVirtualHosts(env, virtualHosts, { mustMatch: true }), planFor);
 
-/** Patterns for dead-letter queues, and for the queues of services. */
-export type QueuePatterns = Record<'deadLetterQueues' | 'services', readonly string[]>;
+/** Patterns for the dead-letter queues to take, for the queues of services, and for the dead-letter queues to leave. */
+export type QueuePatterns = Record<'deadLetterQueues' | 'services' | 'left', readonly string[]>;
 
 /** Resolves with the patterns that match in none of the virtual hosts. Resolves with undefined if we can look at none. */
 export async function findUnmatched(
@@ -99,19 +104,34 @@ export async function findUnmatched(
   patterns: QueuePatterns,
   virtualHosts: readonly string[] | undefined,
 ): Promise<QueuePatterns | undefined> {
-  const { deadLetterQueues, services } = patterns;
+  const { deadLetterQueues, services, left } = patterns;
   const unmatchedHere = ({ survey, virtualHost }: Look): QueuePatterns => ({
     deadLetterQueues: unmatchedIn(candidatesIn(survey, deadLetterQueues), deadLetterQueues),
     services: services.filter(
       (pattern) => !targetsIn(survey).some((name) => matchesQueue(pattern, { name, virtualHost })),
     ),
+    left: left.filter(
+      (pattern) =>
+        !candidatesIn(survey, ['*', ...deadLetterQueues]).some(({ queue: { name } }) =>
+          matchesQueue(pattern, { name, virtualHost }),
+        ),
+    ),
   });
   if (!virtualHosts) return withSurvey(env, undefined, unmatchedHere);
-  const names = await chooseVirtualHosts(env, virtualHosts);
-  const looks = await lookAtEach(env, deadLetterQueues.length + services.length > 0 ? names : [], unmatchedHere);
+  const all = await chooseVirtualHosts(env, virtualHosts);
+  const names = all.filter((name) => !leavesVirtualHost(left, name));
+  const looks = await lookAtEach(
+    env,
+    deadLetterQueues.length + services.length + left.length > 0 ? names : [],
+    unmatchedHere,
+  );
   const found = looks.flatMap((one) => ('error' in one ? [] : one));
   if (found.length === 0) return undefined;
   const inNone = (sort: keyof QueuePatterns) =>
     patterns[sort].filter((pattern) => found.every((one) => one[sort].includes(pattern)));
-  return { deadLetterQueues: inNone('deadLetterQueues'), services: inNone('services') };
+  return {
+    deadLetterQueues: inNone('deadLetterQueues'),
+    services: inNone('services'),
+    left: inNone('left').filter((pattern) => !all.some((name) => leavesVirtualHost([pattern], name))),
+  };
 }

@@ -60,7 +60,7 @@ function createKindReviewer(kinds: Kinds, base: AnyKind, env: NodeJS.ProcessEnv,
   if (!patterns) return reviewerOf(base.name);
   const management = managementOfQueue(queue, rabbitmq);
   const list = shareReading(
-    () => listVirtualHosts(management, patterns),
+    () => listVirtualHosts(management, patterns, queue.leave),
     () => LIST_LASTS,
   );
   return async () => {
@@ -122,7 +122,7 @@ function createReviewer(
     // The surveys of many virtual hosts take turns, so a missing first survey is not a problem yet.
     if (error === undefined || (virtualHost !== undefined && error === NO_ANSWER_YET)) return { reports, notices };
     const subject = virtualHost === undefined ? 'the patterns' : `virtual host ${virtualHost}`;
-    return { reports: [...reports, unreachable(subject, error)], notices };
+    return { reports: [...reports, { ...unreachable(subject, error), kind: read.kind.name }], notices };
   };
 }
 

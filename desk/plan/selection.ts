@@ -30,7 +30,7 @@ export function readersOf(read: ReadQueue, rabbitmq: BrokerSettings, { survey }:
   return { desk, isReadInstead: (queue) => namedIn(survey).has(queue) };
 }
 
-export function selectionOf({ beside, retriesOf }: ReadQueue, rabbitmq: BrokerSettings): Selection {
+export function selectionOf({ beside, retriesOf, readerOf }: ReadQueue, rabbitmq: BrokerSettings): Selection {
   const desk = deskOf(rabbitmq);
   const named = beside.flatMap(({ queue, kind }) =>
     queue.patterns ? [] : { name: realName(rabbitmq, queue.name), holdsLetters: kind.sendsBack !== undefined },
@@ -46,6 +46,7 @@ export function selectionOf({ beside, retriesOf }: ReadQueue, rabbitmq: BrokerSe
   return {
     ...{ desk, namedIn, retriesOf },
     patterns: beside.flatMap(({ queue }) => queue.patterns ?? []),
+    isLeft: (queue) => readerOf(queue) === undefined,
     isNamed: (queue) => named.some(({ name }) => name === queue),
   };
 }

@@ -109,7 +109,8 @@ export async function consumeVirtualHosts(
   }
 
   async function update(wanted: readonly string[], entered: ReadonlySet<string>): Promise<void> {
-    const listed = await unlessAborted(listVirtualHosts(managementOfQueue(base.queue, rabbitmq), wanted), stop);
+    const management = managementOfQueue(base.queue, rabbitmq);
+    const listed = await unlessAborted(listVirtualHosts(management, wanted, base.queue.leave), stop);
     onProblem(undefined);
     for (const pattern of unmatchedAmong(unchecked, listed)) logger.warn(matchesNoVirtualHost(pattern));
     unchecked = [];

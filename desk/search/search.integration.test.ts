@@ -56,7 +56,7 @@ async function setUp() {
       const kinds = kindsOf(kind);
       const search = { kinds, where: where.map(readWhere), wanted: q ? wantedOf(q) : undefined, readsData: true };
       const found: string[] = [];
-      for await (const hit of searchSelection({ pool, kinds, signal }, {}, search))
+      for await (const hit of searchSelection({ pool, kinds, signal }, { scope: null }, search))
         found.push(hit.isUnread ? 'unread' : hit.messageId);
       return found;
     },
@@ -188,7 +188,7 @@ describe('an explanation', () => {
     await pool.query(COPY, [await add({ body: ADA }), 3_099]);
     await add({ body: Buffer.from([8, 1, 0xff]) }, PLAIN);
     await addJob({ currency: 'CHF' });
-    const found = await explainLetters({}, false, { pool, kinds: kindsOf(PLAIN), signal });
+    const found = await explainLetters({ scope: null }, false, { pool, kinds: kindsOf(PLAIN), signal });
     expect(found).toMatchObject({ letters: 3_102, unread: 1, isEstimate: false });
     expect(found.frequent).toContainEqual(frequent('body.currency', 'CHF', 3_101));
   });
@@ -196,7 +196,7 @@ describe('an explanation', () => {
   test('shows no value that was stored before it was hidden', async () => {
     const { add, pool } = await setUp();
     for (let n = 0; n < 3; n += 1) await add({ body: ADA }, PLAIN);
-    const found = await explainLetters({}, false, { pool, kinds: kindsOf(HIDING), signal });
+    const found = await explainLetters({ scope: null }, false, { pool, kinds: kindsOf(HIDING), signal });
     expect(found.frequent).toEqual([frequent('key', 'billing.dlq', 3), frequent('body.currency', 'CHF', 3)]);
   });
 });

@@ -8,6 +8,7 @@ import {
   numbered,
   searchJobs,
 } from '../../db/destination/dead-letters/scan.ts';
+import type { Scope } from '../../db/destination/dead-letters/scope.ts';
 import { conditionOf, type Selection } from '../../db/destination/dead-letters/selection.ts';
 import { microsecondsOf } from '../../db/destination/scheduler/listed.ts';
 import { rowsOf } from '../../db/pool.ts';
@@ -40,11 +41,12 @@ export async function searchFields(context: SearchContext, wanted: Wanted, messa
   return new Map(await rowsOf<[string, Verdict]>(context.pool, { rowMode: 'array', text, values: [messageIds] }));
 }
 
-/** Whether a letter in any state has a value of this field that is not hidden. */
-export async function isShownByAnyLetter(current: CurrentFields, field: string): Promise<boolean> {
+/** Whether a letter of the scope, in any state, has a value of this field that is not hidden. */
+export async function isShownByAnyLetter(current: CurrentFields, scope: Scope, field: string): Promise<boolean> {
   if (current.names.length === 0) return false;
-  const text = `select from ingestion.messages m ${current.join} where f.version is not null and ${showsField(field)} limit 1`;
-  const isShown = async () => (await readInBulk(current.pool, text, [])).length > 0;
+  const text = `select from ingestion.messages m ${current.join}
+                 where ($1::text[] is null or m.died_in = any ($1)) and f.version is not null and ${showsField(field)} limit 1`;
+  const isShown = async () => (await readInBulk(current.pool, text, [scope])).length > 0;
   if (await isShown()) return true;
   const outdated = `select count(*) from ingestion.letters l join ingestion.messages m using (message_id) ${current.join}
                      where l.body is not null and f.version is null having count(*) > 0`;
@@ -102,19 +104,24 @@ function hitOf(
 }
 
 /** Decides on the candidates that one statement could not: it parses the jobs, and checks the outdated letters again after a rebuild. */
-async function decideOthers(current: CurrentFields, candidates: readonly Candidate[], search: LetterSearch) {
+async function decideOthers(
+  current: CurrentFields,
+  scope: Scope,
+  candidates: readonly Candidate[],
+  search: LetterSearch,
+) {
   const idsWith = (flag: 'isJob' | 'isOutdated') => candidates.flatMap((one) => (one[flag] ? one.messageId : []));
   const [jobs, outdated] = [idsWith('isJob'), idsWith('isOutdated')];
   const hits = new Map<string, Hit | undefined>();
   if (jobs.length > 0)
-    for await (const hit of searchJobs(current.pool, { messageIds: jobs }, search, {})) {
+    for await (const hit of searchJobs(current.pool, { scope, messageIds: jobs }, search, {})) {
       current.signal.throwIfAborted();
       if (hit) hits.set(hit.messageId, hit);
     }
   if (outdated.length > 0) {
     await rebuildFields(current, outdated);
     const all = { order: 'newest', after: undefined, limit: outdated.length } as const;
-    for (const letter of await readCandidates(current, { messageIds: outdated }, search, all))
+    for (const letter of await readCandidates(current, { scope, messageIds: outdated }, search, all))
       hits.set(letter.messageId, hitOf(letter, search));
   }
   return hits;
@@ -145,7 +152,7 @@ export async function* searchSelection(
     const candidates: Candidate[] = await readCandidates(current, selection, search, { order, after: place, limit });
     for (let start = 0; start < candidates.length; start += CHUNK) {
       const chunk = candidates.slice(start, start + CHUNK);
-      const others = await decideOthers(current, chunk, search);
+      const others = await decideOthers(current, selection.scope, chunk, search);
       for (const one of chunk) {
         const hit = one.isJob || one.isOutdated ? others.get(one.messageId) : hitOf(one, search);
         if (hit) yield hit;

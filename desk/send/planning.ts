@@ -4,6 +4,7 @@ import { textOf, Unavailable } from '../../messages/failure.ts';
 import { WHY_NOT_RETRIED } from '../../messages/letter-facts.ts';
 import { namesOf } from '../../messages/message-kind.ts';
 import { retriesIn } from '../../messages/retry-rules.ts';
+import { matchesQueue } from '../../messages/virtual-hosts.ts';
 import type { BrokerSettings } from '../../rabbitmq/declare.ts';
 import { deadLetterQueueOf, type ReadQueue, virtualHostNameOf } from '../../rabbitmq/foreign/queue.ts';
 import { describeHazard, type Hazard, hazard } from '../../rabbitmq/hazards/hazard.ts';
@@ -16,7 +17,7 @@ import { readLookalikes } from '../store/lookalikes.ts';
 import type { Origin } from '../store/origins.ts';
 import type { Refusal } from './failed.ts';
 import { createPlanner, type Lookups, type Plan } from './route.ts';
-import type { Refused } from './target.ts';
+import { NOT_OF_TEAM, type Refused } from './target.ts';
 
 export type Planned = DueSend & { letter: StoredLetter; plan: Plan };
 
@@ -83,13 +84,19 @@ export function createBatchPlanner(read: ReadQueue, rabbitmq: BrokerSettings, po
       retriesOf: operation ? undefined : retriesOf,
     };
 
+    const isAllowed = (name: string) =>
+      operation?.allowedTargets?.some((pattern) => matchesQueue(pattern, { name, virtualHost })) ?? true;
+
     async function planOne(letter: StoredLetter, moves: number): Promise<Plan | Refused> {
       if (!belongsTo(letter, origin)) return { refusal: fromElsewhere(kind.name) };
       if (operation?.hasTarget === true || (moves >= MAX_MOVES && typeof options.returnTo === 'function'))
         letter.sendTo = backlog.queue;
       const plan = await planReturn(letter, { ...options, deadLetterQueue: readFrom(letter) }).catch(refusalOfError);
+      if ('refusal' in plan) return plan;
+      // Headers, `returnTo` and an earlier choice can all lead to another queue than that of the letter's death.
+      if (!isAllowed(plan.route.queue)) return { refusal: NOT_OF_TEAM };
       // The exemption may be newer than the retry, or only `returnTo` may have named this queue.
-      return !operation && 'route' in plan && isExempt(plan.route.queue) ? { refusal: WHY_NOT_RETRIED.exempt } : plan;
+      return !operation && isExempt(plan.route.queue) ? { refusal: WHY_NOT_RETRIED.exempt } : plan;
     }
 
     const batch: PlannedBatch = { planned: [], refusals: [], waiting: [], obstacle: undefined };

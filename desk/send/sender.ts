@@ -4,11 +4,13 @@ import pLimit from 'p-limit';
 import { readPausedLanes } from '../../db/destination/lanes.ts';
 import { withLock } from '../../db/destination/locks.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
+import { shownName } from '../../messages/virtual-hosts.ts';
 import { backoffDelay, inTime, unlessAborted } from '../../runtime/abort.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import type { DeskContext } from '../context.ts';
 import { type Backlog, readBacklogs } from '../store/due-sends.ts';
+import { readRetryControls } from '../store/retry-controls.ts';
 import { createBatchSender, type LargeTurn, LONGEST_RATE_WAIT, type Memory, type Next } from './batch.ts';
 import { noteWait } from './waits.ts';
 
@@ -32,6 +34,11 @@ interface Turn extends Memory {
   isRunning: boolean;
   /** The backlog is left alone until this value of `performance.now()`. */
   notBefore: number;
+}
+
+interface OwnBacklog {
+  kind: AnyKind;
+  backlog: Backlog;
 }
 
 const keyOf = ({ operation, queueId }: Backlog): string => `${operation?.id ?? 'retries'} to queue ${queueId}`;
@@ -92,7 +99,7 @@ export function senderTask(context: DeskContext): Task & { hasWork: () => Promis
   }
 
   /** Lists the backlogs of the kinds that this consumer serves. */
-  async function readOwnBacklogs() {
+  async function readOwnBacklogs(): Promise<OwnBacklog[]> {
     const { lanes, configuration } = context;
     const served = lanes.select(configuration.lanes);
     const backlogs = (await readBacklogs(pool)).flatMap((backlog) => {
@@ -101,13 +108,23 @@ export function senderTask(context: DeskContext): Task & { hasWork: () => Promis
     });
     const keys = new Set(backlogs.map(({ backlog }) => keyOf(backlog)));
     for (const [key, { isRunning }] of turns) if (!isRunning && !keys.has(key)) turns.delete(key);
-    return backlogs;
+    return withoutPaused(backlogs);
+  }
+
+  /** Leaves out the retries that an operator has paused. These no longer wait for their queue, so the pause does not count as such a wait. */
+  async function withoutPaused(backlogs: OwnBacklog[]): Promise<OwnBacklog[]> {
+    if (backlogs.every(({ backlog }) => backlog.operation)) return backlogs;
+    const controls = await readRetryControls(pool);
+    const paused = new Set(controls.flatMap(({ queue, state }) => (state === 'paused' ? queue : [])));
+    const isPaused = ({ kind, backlog }: OwnBacklog) =>
+      !backlog.operation && paused.has(shownName(backlog.queue, kind));
+    for (const { kind, backlog } of backlogs.filter(isPaused)) await noteWait(pool, kind, backlog, undefined);
+    return backlogs.filter((one) => !isPaused(one));
   }
 
   async function runRound() {
     const backlogs = await readOwnBacklogs();
-    const dueIn = ({ backlog }: (typeof backlogs)[number]) =>
-      backlog.dueIn - (backlog.operation?.rate ? LONGEST_RATE_WAIT : 0);
+    const dueIn = ({ backlog }: OwnBacklog) => backlog.dueIn - (backlog.operation?.rate ? LONGEST_RATE_WAIT : 0);
     const due = backlogs.filter((one) => dueIn(one) <= 0);
     const paused = due.length > 0 ? await readPausedLanes(pool) : new Set();
     for (const { kind, backlog } of due) {

@@ -28,6 +28,12 @@ export const missingQueue = (queue: string): Refused =>
     ? { refusal: `queue ${queue} is gone for good, because RabbitMQ had chosen its name. ${CHOOSE_NEW_QUEUE}` }
     : { refusal: `queue ${queue} does not exist`, isMissing: true };
 
+export const NOT_OF_TEAM = "it would go to a queue that is not your team's. Ask a global operator to redrive it";
+
+/** Returns the end of a refusal that has these `candidates`. */
+export const hintAt = (candidates: readonly string[]): string =>
+  candidates.length > 0 ? `, which may be ${listOf(candidates)}` : '';
+
 const CHOOSE_NEW_QUEUE = 'Send the letter to the new queue of its service with redrive --to, or discard it';
 
 export interface Surroundings {
@@ -80,7 +86,7 @@ export async function targetOf(
   const { queue: inferred, candidates = [] } = given === undefined ? await inferFor(origin, letter, broker) : {};
   const queue = given ?? inferred;
 
-  const hint = candidates.length > 0 ? `, which may be ${listOf(candidates)}` : '';
+  const hint = hintAt(candidates);
   const refuse = (why: string) => ({ refusal: `${why}. ${CHOOSE_QUEUE}`, ...(hint && { candidates }) });
   if (queue === undefined && origin.delayedIn !== undefined)
     return refuse(

@@ -1,6 +1,7 @@
 // Writes what a reader has found in a dead-letter queue: new letters, and the next deaths of those that we have sent. A death that leads
 // to a retry gets its `due` send in the same transaction.
 import { bulkOf, type Columns, columnsVia } from '../../db/bulk.ts';
+import { NOTE_PLACES, notingPlaces } from '../../db/destination/dead-letters/letters-sql.ts';
 import { countReceived, insertOfLetters } from '../../db/destination/messages/accept.ts';
 import { byMessageId, change } from '../../db/destination/messages/change.ts';
 import { escapeFailure, escapeForeign, writeOrEscape } from '../../db/destination/messages/encoding.ts';
@@ -84,6 +85,7 @@ const INSERT = `
     insert into ingestion.letters (${CONTENTS.names})
     select * from ${CONTENTS.unnest(3 + FIRST_DEATHS.names.split(',').length)} where (message_id in (table inserted)) is true
   ),
+  places as (${notingPlaces('(select $1::text as kind, $2::text as source, died_in from new_letters) l')}),
   ${recording('new_letters', 'coalesce(retry_cycle - 1, 0)')},
   counted as (${countReceived(`select $2::text, count(*), (select count(*) from given) - count(*), 0, null::jsonb from inserted`)})
   table inserted`;
@@ -168,6 +170,7 @@ export async function updateLetters(pool: Pool, kind: AnyKind, deaths: readonly 
       const stored = some.filter(({ messageId }) => ids.has(messageId));
       if (stored.length === 0) return [];
       await client.query(END_SENDS, NEXT_DEATHS.values(stored));
+      await client.query(NOTE_PLACES, [[...ids]]);
       await client.query(REPLACE_CONTENTS, CONTENTS.values(stored));
       await writeFields(
         client,

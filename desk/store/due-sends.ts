@@ -7,6 +7,7 @@ import { type Database, hasRow, rowsOf } from '../../db/pool.ts';
 import type { Route, StoredLetter } from '../letter.ts';
 import { BATCH, LETTER_BYTES, LETTER_COLUMNS, letterOfRow, type LetterRow, readLargeBody } from './letters.ts';
 import { decodeQueue } from './queues.ts';
+import { IS_HELD } from './retry-controls.ts';
 import { HAS_KEY, KEY, type SendKey } from './sends.ts';
 
 /** `queue` is the ID of the queue that the operation has chosen, if any. */
@@ -62,6 +63,8 @@ export interface Backlog {
     rate: number | null;
     /** Whether an operator has chosen the queue. */
     hasTarget: boolean;
+    /** If a member of a team has started it, its letters may only go to queues that match these patterns. */
+    allowedTargets: string[] | null;
   } | null;
 }
 
@@ -84,7 +87,7 @@ const BACKLOGS = `
          date_part('epoch', greatest(b.due_at, case when o.state <> 'cancelled' then o.next_send_at end) - now()) * 1000 as "dueIn",
          case when b.operation <> '${NO_OPERATION}' then json_build_object(
            'id', b.operation, 'isCanceled', (o.state <> 'cancelled') is not true, 'isCanary', o.max_dead_share is not null, 'rate', o.rate,
-           'hasTarget', o.to_queue is not null) end as operation
+           'hasTarget', o.to_queue is not null, 'allowedTargets', o.allowed_targets) end as operation
     from (select operation, queue, min(due_at) as due_at from firsts group by 1, 2) b
    cross join lateral (select * from ingestion.queues where id = b.queue limit 1) q
     left join lateral (select * from ingestion.operations where id = b.operation limit 1) o on true
@@ -113,8 +116,8 @@ export interface DueSend extends SendKey {
 
 const NEXT_SENDS = `
   with due as materialized (
-    select message_id, cycle, origin, state, repeats, moves, due_at, ${RANK} as rank from ingestion.letter_sends
-     where ${IS_UNSENT} and ${OPERATION} = $1 and queue = $2 and due_at <= now() order by ${RANK}, due_at limit $3
+    select message_id, cycle, origin, state, repeats, moves, due_at, ${RANK} as rank from ingestion.letter_sends s
+     where ${IS_UNSENT} and ${OPERATION} = $1 and queue = $2 and due_at <= now() and (${IS_HELD}) is not true order by ${RANK}, due_at limit $3
   ), sized as materialized (
     select s.*, row_number() over in_order as nth,
            sum((select ${LETTER_BYTES} from ingestion.letters l where message_id = s.message_id)) over in_order as bytes
@@ -217,14 +220,14 @@ const CLAIM = `
      set state = 'sending', repeats = ${REPEATS_AFTER_CLAIM}, started_at = now(), route = i.route, dead_letter_queue = i.dead_letter_queue,
          canary_detour = i.canary_detour, expires_at = now() + i.drops_after * interval '1 ms'
     from ${CLAIMS.unnest(3)}
-   where ${IS_AS_READ}
+   where ${IS_AS_READ} and (${IS_HELD}) is not true
      and not exists (select from ingestion.operations where id = $1 and state in ('paused', 'stopped', 'cancelled'))
      and not exists (select from ingestion.lanes where name = $2 and paused_at is not null)
   returning s.message_id`;
 
 /**
  * Records sends before they are published, because a letter can die again before the broker has confirmed it. Resolves with those that
- * may be published. There are none if the operation or the lane has been paused meanwhile.
+ * may be published. There are none if the operation, the lane or the retries have been paused meanwhile.
  */
 export async function claimSends<Some extends Claim>(
   database: Database,

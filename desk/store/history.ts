@@ -1,7 +1,9 @@
 // Reads the deaths and sends of letters for display.
+import type { Scope } from '../../db/destination/dead-letters/scope.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import type { SendOrigin, SendState } from '../../messages/letter-facts.ts';
 import { decodeQueue } from './queues.ts';
+import { IS_HELD } from './retry-controls.ts';
 
 export interface KnownDeath {
   /** The cycle of the send that has led to this death, or 0 for the first death. */
@@ -40,6 +42,7 @@ export interface KnownSend {
 const SENDS = `
   select s.cycle, s.origin, s.state, q.name as queue, coalesce(d.name, '') as "deadLetterQueue", s.operation as "operationId", s.why, s.repeats,
          case when s.state <> 'due' or s.due_at > now() then null
+              when ${IS_HELD} then 'an operator holds the retries of its queue'
               when s.origin = 'retry' then q.retries_wait_for
               when o.state = 'paused' then 'its operation is paused'
               else o.waits_for end as "waitsFor",
@@ -78,7 +81,8 @@ const COMMIT_DELAY = `interval '1 s'`;
 /** A reader that has fallen behind skips the ends that are older than this. */
 const LONGEST_PERIOD = `interval '10 s'`;
 
-const HAS_ENDED = `state in ('not_seen_again', 'died_again') and ended_at > greatest($1::timestamptz, now() - ${LONGEST_PERIOD})`;
+const HAS_ENDED = `state in ('not_seen_again', 'died_again') and ended_at > greatest($1::timestamptz, now() - ${LONGEST_PERIOD})
+  and ($2::text[] is null or (select died_in from ingestion.messages where message_id = letter_sends.message_id) = any ($2))`;
 
 const COUNT_ENDED = `
   select (now() - ${COMMIT_DELAY})::text as until, count(*)::int from ingestion.letter_sends
@@ -88,17 +92,17 @@ const LATEST_ENDED = `
   select s.message_id as "messageId", m.kind, m.source, m.title, s.cycle, s.origin, s.ended_at as "endedAt",
          (select error from ingestion.letter_deaths where message_id = s.message_id and cycle = s.cycle) as error,
          (select due_at from ingestion.letter_sends where message_id = s.message_id and cycle = s.cycle + 1 and origin = 'retry') as "retryAt"
-    from (select * from ingestion.letter_sends where ${HAS_ENDED} and ended_at <= $2::timestamptz order by ended_at desc limit $3) s
+    from (select * from ingestion.letter_sends where ${HAS_ENDED} and ended_at <= $3::timestamptz order by ended_at desc limit $4) s
    cross join lateral (select * from ingestion.messages where message_id = s.message_id and erased_cycle is null limit 1) m
    order by s.ended_at`;
 
 /** Counts the sends that have ended after `since`, and reads the latest `limit` of them. Pass `until` as `since` in the next call. */
-export async function readEndedSends(pool: Pool, since: string | undefined, limit: number) {
+export async function readEndedSends(pool: Pool, scope: Scope, since: string | undefined, limit: number) {
   const [{ until, count } = { until: since, count: 0 }] = await rowsOf<{ until: string; count: number }>(
     pool,
     COUNT_ENDED,
-    [since],
+    [since, scope],
   );
-  const latest = count > 0 ? await rowsOf<EndedSend>(pool, LATEST_ENDED, [since, until, limit]) : [];
+  const latest = count > 0 ? await rowsOf<EndedSend>(pool, LATEST_ENDED, [since, scope, until, limit]) : [];
   return { until, count, latest };
 }

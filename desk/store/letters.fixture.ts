@@ -1,5 +1,6 @@
 // Makes letters without a broker, and inserts them into the tables as dead letters.
 import { randomUUID } from 'node:crypto';
+import { NOTE_PLACES } from '../../db/destination/dead-letters/letters-sql.ts';
 import type { Database } from '../../db/pool.ts';
 import { causeKey } from '../../messages/cause.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
@@ -70,5 +71,6 @@ export async function insertLetter(
     ...[letter.virtualHost, hashes.body, hashes.id, hashes.death, idOf(queue), idOf(returnsTo)],
     ...[routeBytesOf(letter), letter.rawProperties, letter.body],
   ]);
+  await database.query(NOTE_PLACES, [[letter.messageId]]);
   return letter;
 }

@@ -2,7 +2,7 @@
 import { type Database, relationExists, rowsOf } from '../../db/pool.ts';
 
 export interface FlagPattern {
-  flag: '--take' | '--no-retry';
+  flag: '--take' | '--no-retry' | '--leave';
   pattern: string;
 }
 

@@ -1,5 +1,6 @@
 // Writes the rows of a letter directly, for tests that need neither a broker nor a consumer.
 import { randomUUID } from 'node:crypto';
+import { NOTE_PLACES } from '../../db/destination/dead-letters/letters-sql.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import type { SendState } from '../../messages/letter-facts.ts';
 import { routeBytesOf } from './letters.ts';
@@ -63,6 +64,7 @@ export async function insertRetriedLetter(pool: Pool, given: RetriedLetter = {})
        left join (select now(), 'attempts_exhausted', md5($6)::uuid) dead on $3 = 'dead'`,
     [id, kind, state, send, dueIn, error],
   );
+  await pool.query(NOTE_PLACES, [[id]]);
   return id;
 }
 

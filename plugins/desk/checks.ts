@@ -40,8 +40,8 @@ export const deskChecks = checksOfQueues('dead letters', (checking, queue) =>
 async function checkVirtualHosts(checking: Checking, queue: ForeignQueue): Promise<void> {
   const { report, kind, kinds, rabbitmq } = checking;
   const { virtualHosts: patterns = [] } = queue;
-  const names = await listVirtualHosts(managementOfQueue(queue, rabbitmq), patterns).catch((error: unknown) =>
-    report.problem('management', needsManagement(reasonOf(error))),
+  const names = await listVirtualHosts(managementOfQueue(queue, rabbitmq), patterns, queue.leave).catch(
+    (error: unknown) => report.problem('management', needsManagement(reasonOf(error))),
   );
   if (!names) return;
   for (const pattern of unmatchedAmong(patterns, names)) report.warning('virtual host', matchesNoVirtualHost(pattern));

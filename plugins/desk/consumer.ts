@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import type { ConsumerPart } from '../../consumer/plugin.ts';
 import { readDeadLetterQueues } from '../../desk/read/readers.ts';
 import { senderTask } from '../../desk/send/sender.ts';
+import { stoppedRetriesTask } from '../../desk/send/stopped.ts';
 import { expiryTask } from '../../desk/store/expiry.ts';
 import { fieldsTask } from '../../desk/search/rebuild.ts';
 import { createTasks } from '../../runtime/tasks.ts';
@@ -15,6 +16,7 @@ export const runDesk: ConsumerPart = async (context) => {
   context.keepRunningWhile(sender.hasWork);
   tasks.start(
     sender,
+    stoppedRetriesTask(context),
     orphansTask(context),
     fieldsTask(context),
     expiryTask(context.pool, context.kinds, context.isConsuming),

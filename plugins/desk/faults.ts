@@ -3,12 +3,13 @@ import { fieldsOf } from '../../messages/body.ts';
 import { LONGEST_DELAY } from '../../messages/failure.ts';
 import { faultOfLink } from '../../desk/fields/links.ts';
 import { faultOfRetries } from '../../messages/retries.ts';
+import { faultsOfQueuePatterns } from '../../messages/teams.ts';
 import { parseDuration } from '../../runtime/configuration.ts';
 import { faultOfOptions, optionsOf } from '../../runtime/options.ts';
 import type { DeadLettersOptions } from './options.ts';
 
 const OPTIONS = optionsOf<DeadLettersOptions>({
-  ...{ name: 1, aliases: 1, url: 1, source: 1, patterns: 1, virtualHosts: 1 },
+  ...{ name: 1, aliases: 1, url: 1, source: 1, patterns: 1, virtualHosts: 1, leave: 1 },
   ...{ errorHeader: 1, returnTo: 1, watch: 1, retries: 1, retriesByQueue: 1, keep: 1, hide: 1, decode: 1, links: 1 },
 });
 
@@ -28,6 +29,7 @@ export function faultOf(queue: unknown, options: DeadLettersOptions): string | u
     retriesByQueue,
     patterns,
     virtualHosts,
+    leave,
     decode,
     links,
     watch = '0s',
@@ -41,6 +43,9 @@ export function faultOf(queue: unknown, options: DeadLettersOptions): string | u
   if (virtualHosts !== undefined && !isList(virtualHosts)) return `virtualHosts must be a list such as ['*']`;
   if (virtualHosts && !patterns)
     return `virtualHosts needs patterns, which can also be exact names, as in ['billing.dlq']`;
+  const [ofLeave] = leave === undefined ? [] : faultsOfQueuePatterns(leave, 'leave');
+  if (ofLeave !== undefined) return ofLeave;
+  if (leave && !patterns) return 'leave needs patterns, because it keeps queues out of those';
   if (patterns && options.source !== undefined)
     return 'source needs a single queue, because each queue is a separate source';
   if (name !== undefined && !isText(name)) return 'name must be a string';

@@ -80,13 +80,13 @@ function queueOf(
   options: DeadLettersOptions & { name: string },
   virtualHost: string | undefined,
 ): ForeignQueue {
-  const { name, patterns, virtualHosts } = options;
+  const { name, patterns, virtualHosts, leave } = options;
   if (!patterns) return foreignQueueOf({ ...options, queue }, name);
   return {
     ...foreignQueueOf({ ...options, queue: `(${name})` }, name),
     source: sourceOfQueue(`(${name})`, { virtualHost }),
     patterns: [...patterns],
-    ...withoutUndefined({ virtualHost, virtualHosts: virtualHosts && [...virtualHosts] }),
+    ...withoutUndefined({ virtualHost, virtualHosts: virtualHosts && [...virtualHosts], leave: leave && [...leave] }),
   };
 }
 

@@ -23,6 +23,11 @@ export interface DeadLettersOptions {
    * @defaultValue only the virtual host of the URL
    */
   virtualHosts?: readonly string[];
+  /**
+   * Keeps dead-letter queues out of `patterns`, as in `['legacy.*', 'audit.dlq@staging']`. With `*@staging`, we do not enter that virtual
+   * host at all. Letters that we have already taken from there stay with us.
+   */
+  leave?: readonly string[];
   /** The kind's previous names, oldest first. */
   aliases?: readonly string[];
   /**

@@ -1,5 +1,5 @@
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { defineConfig } from './config.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
@@ -10,12 +10,17 @@ import { importFile } from '../../config/import-file.ts';
 import { installCommand } from '../../config/package-manager.ts';
 import { configPlaces, findConfig } from '../../config/toolchain.ts';
 
-/** Loads `ingestion.config.ts` from the project folder, or else its compiled form. Throws a `ConfigurationError` if it is missing or invalid. */
-export async function loadConfig(): Promise<Config> {
-  const name = findConfig(ROOT);
+/**
+ * Loads a config. By default, that is `ingestion.config.ts` in the project folder, or else its compiled form. Throws a `ConfigurationError`
+ * if it is missing or invalid.
+ */
+export async function loadConfig(given?: string): Promise<Config> {
+  const name = given ?? findConfig(ROOT);
   if (name === undefined) throw new ConfigurationError(explainAbsence());
+  const file = given === undefined ? join(ROOT, name) : resolve(given);
+  if (!existsSync(file)) throw new ConfigurationError(`There is no file ${file}. Check its path`);
   try {
-    const found = defaultOf(await importFile(join(ROOT, name))) as Config | ConfigDefinition | undefined;
+    const found = defaultOf(await importFile(file)) as Config | ConfigDefinition | undefined;
     if (found === undefined)
       throw new ConfigurationError('it has no default export: use export default defineConfig(...)');
     return found.kinds instanceof Map ? (found as Config) : defineConfig(found as ConfigDefinition);
@@ -23,7 +28,7 @@ export async function loadConfig(): Promise<Config> {
     const isOurs = isError(error) && 'code' in error && error.code === 'CONFIGURATION_INVALID';
     const place = isOurs ? undefined : placeOf(error);
     const isUnplaced = error instanceof SyntaxError && place === undefined;
-    const reason = isUnplaced ? await explainSyntax(join(ROOT, name), error) : adviseOnPackage(reasonOf(error));
+    const reason = isUnplaced ? await explainSyntax(file, error) : adviseOnPackage(reasonOf(error));
     throw new ConfigurationError(`${name} cannot be used:\n${reason}${place ? `\n    ${place}` : ''}`, {
       cause: error,
     });

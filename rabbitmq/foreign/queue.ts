@@ -4,7 +4,7 @@ import { type AnyKind, hasBroker, type Kinds } from '../../messages/message-kind
 import { lanesOf } from '../../messages/lanes.ts';
 import type { OwnBroker } from '../../messages/plugin.ts';
 import { retriesIn } from '../../messages/retry-rules.ts';
-import { baseKindName, kindNameIn, shownName } from '../../messages/virtual-hosts.ts';
+import { baseKindName, kindNameIn, matchesQueue, shownName } from '../../messages/virtual-hosts.ts';
 import type { RetriesOf } from '../hazards/retries.ts';
 import {
   boundQueue,
@@ -31,6 +31,8 @@ export interface ForeignQueue {
   patterns?: readonly string[];
   /** Set if the patterns apply to all virtual hosts of the broker whose names match these patterns. */
   virtualHosts?: readonly string[];
+  /** The patterns do not take the queues that match one of these, which can also name a virtual host. */
+  leave?: readonly string[];
   /** Replaces the virtual host of the URL. */
   virtualHost?: string | undefined;
   /** Set by `readQueueOf` if the config has `broker: false`. The health check of a connection then has no queue of ours to use. */
@@ -112,10 +114,12 @@ export function readQueueOf(kinds: Kinds, kind: AnyKind, rabbitmq: Pick<OwnBroke
     const isHere = virtualHosts.some((pattern) => matchesPattern(pattern, here()));
     return isHere ? readingOf(kindIn(kinds, other.kind, here(), rabbitmq)) : [];
   });
+  const takes = ({ patterns, leave = [] }: ForeignQueue, name: string) =>
+    patterns?.some((pattern) => matchesPattern(pattern, name)) === true &&
+    !leave.some((pattern) => matchesQueue(pattern, { name, virtualHost: here() }));
   function readerOf(name: string): AnyKind | undefined {
     const named = beside.find(({ queue }) => !queue.patterns && queue.name === name);
-    return (named ?? beside.find(({ queue }) => queue.patterns?.some((pattern) => matchesPattern(pattern, name))))
-      ?.kind;
+    return (named ?? beside.find(({ queue }) => takes(queue, name)))?.kind;
   }
   function retriesOf(name: string, diedIn?: string): boolean | undefined {
     const reader = readerOf(name);
@@ -126,8 +130,7 @@ export function readQueueOf(kinds: Kinds, kind: AnyKind, rabbitmq: Pick<OwnBroke
   }
   const isSelected = (name: string) =>
     all.some(
-      ({ kind: { sendsBack }, queue }) =>
-        sendsBack && (queue.patterns?.some((pattern) => matchesPattern(pattern, name)) ?? queue.name === name),
+      ({ kind: { sendsBack }, queue }) => sendsBack && (queue.patterns ? takes(queue, name) : queue.name === name),
     );
   return { ...own, queue: { ...own.queue, isBrokerless: !hasBroker(kinds) }, readerOf, retriesOf, beside, isSelected };
 }

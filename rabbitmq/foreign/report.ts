@@ -8,13 +8,15 @@ export interface QueueReport {
   state: 'readable' | 'missing' | 'unreachable' | 'unsupported';
   backlog: number | null;
   hazards?: Hazard[];
+  /** Set if the report is about all queues of this kind's virtual host. */
+  kind?: string;
   /** Set if a pattern has matched the queue, which is then a separate source. */
   match?: { name: string; source: string };
 }
 
-/** A finding about a queue that a pattern matches. The texts are sentences without a period. */
+/** A finding about a queue that a pattern matches. The texts are sentences without a period. A note only has a `queue` if it says nothing about any other. */
 export type QueueNotice =
-  { is: 'note'; text: string } | { is: 'never died'; queue: string; messages: number; remedy: string };
+  { is: 'note'; text: string; queue?: string } | { is: 'never died'; queue: string; messages: number; remedy: string };
 
 /** If a survey takes longer than this many milliseconds, the previous one is used. */
 const SURVEY_TIMEOUT = 2_000;

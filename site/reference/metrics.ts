@@ -37,7 +37,7 @@ const processes = (): [title: string, introduction: string, registry: Registry][
     registryOf((registry) => {
       const kinds = new Map();
       exportKinds({ registry, kinds, lanes: unused }, unused);
-      exportQueues({ registry, kinds, deskPool: unused, logger: unused });
+      exportQueues({ registry, kinds, deskPool: unused, logger: unused, guard: unused });
       createWebMetrics(registry, kinds);
       createRefusals({ registry, kinds });
       registerMetrics(fastify(), registry);

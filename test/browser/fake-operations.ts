@@ -32,7 +32,15 @@ type Ordered = Pick<MadeUpOperation, 'act' | 'actor'> &
 /** Creates an operation that has not processed anything yet. */
 function startOperation(letters: readonly MadeUpLetter[], ordered: Ordered): MadeUpOperation {
   return {
-    ...{ id: randomUUID(), state: 'running', waitsFor: null, hasIds: false, body: null },
+    ...{
+      id: randomUUID(),
+      state: 'running',
+      waitsFor: null,
+      hasIds: false,
+      body: null,
+      queues: [],
+      onlyLetters: false,
+    },
     ...{ comment: null, filter: null, rate: null, maxDeadShare: null, edited: undefined, ...ordered },
     ...{ canaryStep: ordered.maxDeadShare == null ? null : 1, canaryTaken: 0, canaryDead: 0 },
     ...{ orderedAt: new Date(), finishedAt: null },

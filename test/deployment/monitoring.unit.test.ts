@@ -92,7 +92,7 @@ function metricsOfOurs(): Map<string, string[]> {
   const storefront = createMetricsRegistry();
   createWebMetrics(storefront, config.kinds);
   exportKinds({ registry: storefront, kinds: config.kinds, lanes: unused }, unused);
-  exportQueues({ registry: storefront, kinds: config.kinds, deskPool: unused, logger: unused });
+  exportQueues({ registry: storefront, kinds: config.kinds, deskPool: unused, logger: unused, guard: unused });
   return new Map([createConsumerMetrics().registry, createRelayMetrics().registry, api, storefront].flatMap(seriesOf));
 }
 

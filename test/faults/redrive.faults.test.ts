@@ -82,7 +82,7 @@ async function setUp(env: Record<string, string> = {}) {
 async function order(pool: Pool, more: Partial<Command> = {}): Promise<Operation> {
   const operation = await startOperation(pool, {
     act: 'redrive',
-    selection: { filter: {} },
+    selection: { scope: null, filter: {} },
     actor: 'ada',
     comment: null,
     rate: null,
@@ -127,7 +127,7 @@ test('dead letters are edited and stored or redriven and die again, and old copi
   );
 
   // The canary stops after its first message.
-  const exhausted = { selection: { filter: { reason: 'attempts_exhausted' } } } as const;
+  const exhausted = { selection: { scope: null, filter: { reason: 'attempts_exhausted' } } } as const;
   const canary = await order(pool, { ...exhausted, maxDeadShare: 0 });
   await until(pool, canary, { state: 'stopped', taken: 1, deadAgain: 1 });
   expect(await readWorstError(pool, canary.id)).toContain('simulated failure');
@@ -142,7 +142,7 @@ test('dead letters are edited and stored or redriven and die again, and old copi
     const edit = await startEdit(pool, { messageId, cycle: 0, ...edited, actor: 'ada', comment: null });
     if ('refused' in edit) throw new Error(edit.refused);
   }
-  const selection = { messageIds: invalid.slice(-1) };
+  const selection = { scope: null, messageIds: invalid.slice(-1) };
   const discard = await order(pool, { act: 'discard', selection, comment: 'test data' });
   await until(pool, discard, { state: 'done', taken: 1 });
   const settled = [

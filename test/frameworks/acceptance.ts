@@ -2,7 +2,7 @@
 import type { Static } from 'typebox';
 import { expect } from 'vitest';
 import type { Letter } from '../../apis/web/dead-letters/letter.ts';
-import type { Queue } from '../../apis/web/desk/queues.ts';
+import type { Queue } from '../../apis/web/desk/queue-schema.ts';
 import type { Operation } from '../../cli/api-client/operations.ts';
 import { eventually } from '../harness/eventually.ts';
 import { messagesIn } from '../harness/vhosts.ts';

@@ -5,6 +5,9 @@ import type { OwnApi } from '../../apis/source/source.ts';
 import { createApp as createStorefront } from '../../apis/web/app.ts';
 import { createFeed } from '../../apis/web/feed/feed.ts';
 import { createFeedClients } from '../../apis/web/feed/socket.ts';
+import { createTeamFeeds } from '../../apis/web/feed/teams.ts';
+import { createOwnershipReader } from '../../desk/teams/ownership.ts';
+import { NO_TEAMS } from '../../messages/teams.ts';
 import { createWebMetrics } from '../../apis/web/metrics.ts';
 import { createHealth } from '../../apis/web/status/facts.ts';
 import config from '../../ingestion.config.ts';
@@ -48,6 +51,8 @@ export async function webApp(kinds: Kinds, services: Partial<Parameters<typeof c
     attemptLogTtl: 1,
     maxAttempts: 5,
     feed: createFeed({ copyId: 'a', maxAttempts: 5, now: 0 }),
+    feedOfTeams: createTeamFeeds(5).of,
+    readOwnership: createOwnershipReader(services.pool ?? unused, kinds, services.login?.teams ?? NO_TEAMS),
     clients: createFeedClients({ metrics, logger }),
     metrics,
     registry,

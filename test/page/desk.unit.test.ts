@@ -97,6 +97,7 @@ const operation = (
   actor: 'ana',
   comment: null,
   kinds: ['order'],
+  queues: [],
   filter: null,
   rate: null,
   canary: null,

@@ -42,6 +42,9 @@ const QUIET = {
   hasWaiting: false,
   isEndless: false,
 };
+const controlled = (state: 'paused' | 'stopped') => ({
+  retryControls: [{ queue: 'mail', state, since: new Date(EARLIER), actor: DETAIL, comment: null }],
+});
 const retried = (counts: object) => ({ retries: { queues: [{ ...QUIET, ...counts }], waiting: [] } });
 const SHARED = { verdict: 'wait', text: 'it has another consumer', remedy: DETAIL } as const;
 
@@ -100,7 +103,11 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     { queueNotices: [{ is: 'never died', queue: 'work', messages: 3, remedy: DETAIL }] },
     { queueNotices: undefined },
   ],
-  redrive_waiting: ['warning', 'redrive_waiting:1', { waitingRedrives: [{ id: '1', kinds: [], waitsFor: DETAIL }] }],
+  redrive_waiting: [
+    'warning',
+    'redrive_waiting:1',
+    { waitingRedrives: [{ id: '1', kinds: [], queues: [], onlyLetters: false, waitsFor: DETAIL }] },
+  ],
   service_failing: [
     'problem',
     'service_failing:mail',
@@ -115,6 +122,8 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     },
     { retries: undefined },
   ],
+  retries_paused: ['warning', 'retries_paused:mail', controlled('paused')],
+  retries_stopped: ['warning', 'retries_stopped:mail', controlled('stopped')],
   retries_endless: ['warning', 'retries_endless:mail', retried({ isEndless: true }), { retries: undefined }],
   fate_unknown: [
     'problem',

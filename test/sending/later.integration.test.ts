@@ -106,7 +106,9 @@ test('a scheduled message runs at its time, or when it is run now, and never aft
     );
   expect(await publisher.cancel(reminder, { key: 'never sent' })).toBe('unknown');
   const restore = { act: 'restore', actor: 'ann', comment: null, rate: null, maxDeadShare: null } as const;
-  expect(await startOperation(pool, { ...restore, selection: { messageIds: [canceled] } })).toBeUndefined();
+  expect(
+    await startOperation(pool, { ...restore, selection: { scope: null, messageIds: [canceled] } }),
+  ).toBeUndefined();
   expect(await rowOf(canceled)).toMatchObject({ state: 'discarded', reason: 'canceled', attempt: 0 });
   expect(ranOf('basic').sort()).toEqual(['basic hurried', 'basic soon']);
   const audit = `select actor, action, detail ->> 'message_id' as id from ingestion.audit a where detail ->> 'message_id' = any ($1) order by a.id`;

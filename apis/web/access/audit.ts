@@ -1,6 +1,7 @@
 import Type from 'typebox';
 import { readAudit } from '../../../db/destination/access/users.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { FOR_TEAMS } from './guard.ts';
 import type { Services } from '../services.ts';
 import { onDestination, pageOf, readCursor } from '../requests.ts';
 import { named, Next, PageQuery, Time } from '../schemas.ts';
@@ -14,6 +15,9 @@ export const AuditPage = named('AuditPage', {
           'Name of the user, or such as `token:ci` or `sso:ada@example.com`. Empty if the request was anonymous.',
       }),
       action: Type.String({ description: 'For example login, logout, redrive or refused.' }),
+      queues: Type.Optional(
+        Type.Array(Type.String(), { description: 'Set if the entry is only about these queues of other programs.' }),
+      ),
       detail: Type.Record(Type.String(), Type.Unknown()),
     }),
     { description: 'Newest first.' },
@@ -25,16 +29,23 @@ const schema = {
   tags: ['login'],
   summary: 'Read the audit log of the desk, newest entries first',
   description:
-    'Similar refusals within a minute are combined into two entries: the first one, and how many followed (`again`).',
+    'Similar refusals within a minute are combined into two entries: the first one, and how many followed (`again`). A member of teams only gets the entries about their queues.',
   querystring: PageQuery,
   response: { 200: AuditPage },
 };
 
 export function registerAudit(app: HttpServer, { pool, guard }: Pick<Services, 'pool' | 'guard'>): void {
-  app.get('/v0/audit', { onRequest: guard.requireRole('viewer'), schema }, async ({ query }) => {
+  app.get('/v0/audit', { onRequest: guard.requireRole('viewer'), config: FOR_TEAMS, schema }, async (request) => {
+    const { query } = request;
+    const { scope } = await guard.accessOf(request);
     const after = readCursor(query.after, ['number'], (id) => id);
-    const rows = await onDestination(() => readAudit(pool, query.limit + 1, after));
+    const rows = await onDestination(() => readAudit(pool, scope, query.limit + 1, after));
     const { page, next } = pageOf(rows, query.limit, ({ id }) => id);
-    return { entries: page.map((entry) => ({ ...entry, at: entry.at.toISOString() })), next };
+    const entries = page.map(({ at, queues, ...entry }) => ({
+      ...entry,
+      at: at.toISOString(),
+      ...(queues && { queues }),
+    }));
+    return { entries, next };
   });
 }

@@ -18,7 +18,7 @@ import { readWebConfiguration } from '../configuration.ts';
 import { DESK_USER_USAGE } from './desk-user-usage.ts';
 import { forgetOperatorPassword } from './first-operator.ts';
 import { createPasswords, generatePassword, SHORTEST_PASSWORD } from './passwords.ts';
-import { requireValidName, userOfMachine } from './token-command.ts';
+import { readTeams, requireValidName, shownRole, userOfMachine } from './token-command.ts';
 import { requireAddress } from '../../../db/destination/address.ts';
 
 /** Runs a `desk-user` subcommand against DESTINATION_DATABASE_URL and prints the result. Resolves with the exit code. Rejects on database errors. */
@@ -57,33 +57,46 @@ async function resultOf(env: NodeJS.ProcessEnv, args: string[]): Promise<string>
 
 type DeskRequest = { command: 'list' } | UserRequest;
 type UserRequest =
-  | { command: 'add' | 'role'; name: string; role: UserRole }
+  | { command: 'add' | 'role'; name: string; role: UserRole; teams: User['teams'] | undefined }
   | { command: 'password' | 'disable' | 'enable'; name: string };
+
+const OPTIONS = {
+  role: { type: 'string' },
+  team: { type: 'string', multiple: true },
+  global: { type: 'boolean' },
+  'password-stdin': { type: 'boolean', default: false },
+} as const;
 
 function readArguments(args: string[]): { request: DeskRequest; fromStdin: boolean } {
   try {
-    const options = { role: { type: 'string' }, 'password-stdin': { type: 'boolean', default: false } } as const;
-    const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
-    return { request: requestOf(positionals, values.role), fromStdin: values['password-stdin'] };
-  } catch {
-    throw new ConfigurationError(DESK_USER_USAGE);
+    const { values, positionals } = parseArgs({ args, options: OPTIONS, allowPositionals: true });
+    return { request: requestOf(positionals, values), fromStdin: values['password-stdin'] };
+  } catch (error) {
+    throw error instanceof ConfigurationError ? error : new ConfigurationError(DESK_USER_USAGE);
   }
 }
 
-function requestOf([command, name, ...more]: string[], role: string | undefined): DeskRequest {
+function requestOf(
+  [command, name, ...more]: string[],
+  { role, team, global }: { role?: string; team?: string[]; global?: boolean },
+): DeskRequest {
+  if (team && global) throw new ConfigurationError('Give either --team or --global, but not both.');
+  if ((team ?? global) && command !== 'add' && command !== 'role')
+    throw new ConfigurationError('--team and --global only work with add and role.');
   if (command === 'list' && name === undefined) return { command };
   if (name !== undefined && more.length === 0) {
+    // Without either flag, `role` keeps the teams, so that a promotion does not make a member global.
     if ((command === 'add' || command === 'role') && (role === 'viewer' || role === 'operator'))
-      return { command, name, role };
+      return { command, name, role, teams: global ? null : readTeams(team) };
     if (command === 'password' || command === 'disable' || command === 'enable') return { command, name };
   }
   throw new Error('there is no such command');
 }
 
 function tableOf(users: readonly User[]): string {
-  const rows = users.map(({ name, role, createdAt, disabledAt }) => [
+  const rows = users.map(({ name, role, teams, createdAt, disabledAt }) => [
     name,
-    role,
+    shownRole(role, teams),
     disabledAt ? `disabled since ${disabledAt.toISOString()}` : `since ${createdAt.toISOString()}`,
   ]);
   return inColumns(rows, false)
@@ -100,10 +113,10 @@ async function change(pool: Pool, request: UserRequest, given: string | undefine
   if (needsPassword && password.length < SHORTEST_PASSWORD)
     throw new ConfigurationError(`The password is too short. Use at least ${SHORTEST_PASSWORD} characters.`);
   const passwordHash = needsPassword ? await createPasswords().hash(password) : '';
-  const role = 'role' in request && { role: request.role };
+  const role = 'role' in request && { role: request.role, teams: request.teams };
   await inTransaction(pool, async (client) => {
     if (request.command === 'add') {
-      if (!(await addUser(client, { name, role: request.role, passwordHash })))
+      if (!(await addUser(client, { name, role: request.role, teams: request.teams ?? null, passwordHash })))
         throw new ConfigurationError(`The name ${name} is taken. Choose another one.`);
     } else {
       const changed = role || (command === 'password' ? { passwordHash } : { disabled: command === 'disable' });

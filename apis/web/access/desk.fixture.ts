@@ -3,8 +3,10 @@ import { createWebPool } from '../../../db/destination/pool.ts';
 import { addUser, USER_ROLES, type UserRole } from '../../../db/destination/access/users.ts';
 import { createWriteProbe } from '../../../db/destination/status/reports.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
+import { createOwnershipReader } from '../../../desk/teams/ownership.ts';
 import config from '../../../ingestion.config.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
+import { NO_TEAMS } from '../../../messages/teams.ts';
 import { registerSignUp } from '../../../plugins/orders/web/shop-part.ts';
 import { createEndput, queryOnce } from '../../../test/harness/databases.ts';
 import { createBareServer } from '../../../test/harness/http-server.ts';
@@ -48,6 +50,7 @@ export async function createDesk(
     pool,
     logger,
     passwords,
+    readOwnership: createOwnershipReader(pool, config.kinds, login.teams ?? NO_TEAMS),
     monitor: { probeWrites: createWriteProbe(pool) },
     login: { signingSecret: SIGNING_SECRET, sessionTtl: 900_000, reading: 'anyone', loginsPerMinute: 1_000, ...login },
   });

@@ -7,7 +7,9 @@ const hashOf = (text = '') => createHash('sha256').update(text).digest();
 export function createLoginLink() {
   const token = randomBytes(32).toString('base64url');
   const authenticator: Authenticator = (request) =>
-    timingSafeEqual(hashOf(tokenIn(request)), hashOf(token)) ? actorVia('host', 'link', 'operator') : undefined;
+    timingSafeEqual(hashOf(tokenIn(request)), hashOf(token))
+      ? actorVia('host', 'link', { role: 'operator' })
+      : undefined;
   // Browsers send a fragment neither to the server nor in `Referer`.
   return { authenticator, urlAt: (origin: string) => `${origin}/#token=${token}` };
 }

@@ -14,12 +14,13 @@ import {
   type SessionOfUser,
 } from '../../../db/destination/access/users.ts';
 import { inTransaction } from '../../../db/pool.ts';
+import type { OwnershipReader } from '../../../desk/teams/ownership.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
 import { onDestination } from '../requests.ts';
 import { named, strict, Time } from '../schemas.ts';
-import { type Actor, ROLES, VIAS } from './actor.ts';
+import { type Actor, hasRole, type Rights, rightsOf, ROLES, teamsWith, VIAS } from './actor.ts';
 import { registerAudit } from './audit.ts';
 import { createGuard, type Guard, type LoginOptions } from './guard.ts';
 import type { Passwords } from './passwords.ts';
@@ -33,6 +34,7 @@ export type LoginServices = Pick<Services, 'pool' | 'logger'> & {
   monitor: Pick<Services['monitor'], 'probeWrites'>;
   passwords: Passwords;
   login: LoginOptions;
+  readOwnership: OwnershipReader;
 };
 type RouteServices = LoginServices & { refusals: Refusals; guard: Guard; sessions: Sessions };
 
@@ -53,8 +55,8 @@ export async function registerLogin(
   const { pool, login } = services;
   const sessions = await createSessions(app, pool, login.signingSecret);
   // Try sessions last, because the session authenticator would reject a bearer token forwarded by a proxy.
-  const authenticators = [createTokenAuthenticator(pool), login.outside, sessions.authenticator];
-  const guard = createGuard(authenticators, refusals, login);
+  const authenticators = [createTokenAuthenticator(pool), login.link, login.outside, sessions.authenticator];
+  const guard = createGuard(authenticators, refusals, login, services.readOwnership);
   if (login.reading === 'private') makePrivate(app, guard);
   // Run the host application's authenticator on static files and metrics too, so that it can reject unknown users.
   if (services.isMounted)
@@ -73,7 +75,17 @@ export const Credentials = strict('Credentials', {
 });
 export const Session = named('Session', {
   name: Type.String({ description: 'As in the audit log. It begins with `via` and a colon, if that is set.' }),
-  role: Type.Enum([...ROLES]),
+  role: Type.Enum([...ROLES], {
+    description: 'With `teams`, it is the highest role in any of them, or the global one.',
+  }),
+  teams: Type.Optional(
+    Type.Array(Type.Object({ team: Type.String(), role: Type.Enum(['viewer', 'operator']) }), {
+      description: 'Only set for a member of teams.',
+    }),
+  ),
+  global_role: Type.Optional(
+    Type.Enum(['viewer', 'operator'], { description: 'Only set if a member of teams has a global role, too.' }),
+  ),
   via: Type.Optional(
     Type.Enum([...VIAS], {
       description: 'An API token, single sign-on, or the host application. Missing after a login with a password.',
@@ -83,12 +95,28 @@ export const Session = named('Session', {
   token: Type.Optional(Type.String({ description: 'Send it as `Authorization: Bearer <token>`.' })),
 });
 
-const shownSession = ({ name, role, via, expiresAt }: Pick<Actor, 'name' | 'role' | 'via' | 'expiresAt'>) => ({
+function shownRights(rights: Rights): Pick<Static<typeof Session>, 'role' | 'teams' | 'global_role'> {
+  const { role, teams } = rights;
+  if (!teams) return { role };
+  return {
+    role: hasRole(rights, 'operator') || teamsWith(rights, 'operator').length > 0 ? 'operator' : 'viewer',
+    teams: [...teams].map(([team, own]) => ({ team, role: own })),
+    ...((role === 'viewer' || role === 'operator') && { global_role: role }),
+  };
+}
+
+const shownSession = ({ name, via, expiresAt, ...rights }: Rights & Pick<Actor, 'name' | 'via' | 'expiresAt'>) => ({
   name,
-  role,
+  ...shownRights(rights),
   ...(via && { via }),
   // Round down, because token expiry has one-second precision.
   ...(expiresAt && { expires_at: new Date(Math.floor(expiresAt.getTime() / 1000) * 1000).toISOString() }),
+});
+
+/** Shows a login with a password, together with its new token. */
+const shownLogin = (session: Pick<SessionOfUser, 'name' | 'role' | 'teams' | 'expiresAt'>, token: string) => ({
+  ...shownSession({ name: session.name, expiresAt: session.expiresAt, ...rightsOf(session) }),
+  token,
 });
 
 /** A session can be renewed for `RENEWABLE_FOR` ms after login, and is deleted `SESSION_RETENTION` ms after its last token expires. */
@@ -108,10 +136,18 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
   const limited = await createLoginLimit(app, login.loginsPerMinute, refusals);
 
   /** Opens a session. Resolves with undefined if the password has since changed or the user has been disabled. */
-  const open = async ({ name, role, passwordHash }: Pick<User, 'name' | 'role' | 'passwordHash'>, address: string) => {
+  const open = async (user: Pick<User, 'name' | 'role' | 'teams' | 'passwordHash'>, address: string) => {
+    const { name, role, teams, passwordHash } = user;
     const issuedAt = new Date();
     const renewableUntil = new Date(issuedAt.getTime() + RENEWABLE_FOR);
-    const session = { id: randomUUID(), name, role, expiresAt: endOfToken(login, renewableUntil), renewableUntil };
+    const session = {
+      id: randomUUID(),
+      name,
+      role,
+      teams,
+      expiresAt: endOfToken(login, renewableUntil),
+      renewableUntil,
+    };
     const isOpen = await inTransaction(pool, async (client) => {
       if (!(await openSession(client, { ...session, issuedAt, passwordHash }))) return false;
       // The audit table only covers the desk, so skip customer logins.
@@ -119,14 +155,14 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
       await forgetSessions(client, new Date(Date.now() - SESSION_RETENTION), FORGET_AT_ONCE);
       return true;
     });
-    return isOpen ? { ...shownSession(session), token: sessions.tokenOf(session) } : undefined;
+    return isOpen ? shownLogin(session, sessions.tokenOf(session)) : undefined;
   };
 
   const logIn = async (user: User, address: string) => {
     const mayRead = user.role !== 'customer' && user.disabledAt === null;
     if (!mayRead || !(await services.monitor.probeWrites())) return open(user, address);
     const session = sessions.openUnstored(user, login.sessionTtl);
-    return { ...shownSession(session), token: session.token };
+    return shownLogin(session, session.token);
   };
 
   const loginSchema = {
@@ -153,7 +189,7 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
     }),
   );
   const signUp: SignUp = async (request, _, { name, password }) => {
-    const user = { name, role: 'customer' as const, passwordHash: await passwords.hash(password) };
+    const user = { name, role: 'customer' as const, teams: null, passwordHash: await passwords.hash(password) };
     const session = await onDestination(async () =>
       (await inTransaction(pool, (client) => addUser(client, user))) ? open(user, request.ip) : undefined,
     );
@@ -202,7 +238,7 @@ function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard, 
       throw refusals.refuse(request, new ApiError(401, 'SESSION_ENDED', message), session.name);
     }
     const renewed = { ...session, expiresAt };
-    return { ...shownSession(renewed), token: sessions.tokenOf(renewed) };
+    return shownLogin(renewed, sessions.tokenOf(renewed));
   });
   const logoutSchema = {
     tags: ['login'],

@@ -5,7 +5,7 @@ import type { Pool } from '../../../db/pool.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { isUuid } from '../../../messages/body.ts';
 import { onDestination } from '../requests.ts';
-import { BadCredentials, type Authenticator, tokenIn } from './actor.ts';
+import { BadCredentials, type Authenticator, rightsOf, tokenIn } from './actor.ts';
 import { isError } from '../../../runtime/errors.ts';
 
 /** Checking issuer and audience rejects tokens from other systems that share the secret. */
@@ -51,7 +51,7 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
     const user = await findUser(pool, name);
     const isOpen = user?.disabledAt === null && stampOf(user) === unstored;
     const expiresAt = new Date(exp * 1000);
-    return { id, name, role: 'viewer', expiresAt, renewableUntil: expiresAt, isOpen };
+    return { id, name, role: 'viewer', teams: user?.teams ?? null, expiresAt, renewableUntil: expiresAt, isOpen };
   }
 
   const authenticator: Authenticator = async (request) => {
@@ -76,7 +76,7 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
     const session = await onDestination(() => (claims?.unstored ? readUnstored(claims) : readSession(pool, id)));
     if (session?.isOpen !== true || session.name !== claims?.sub)
       throw new BadCredentials('SESSION_ENDED', 'Your session has ended. Log in again.', session?.name);
-    return { name: session.name, role: session.role, expiresAt: session.expiresAt, session };
+    return { name: session.name, ...rightsOf(session), expiresAt: session.expiresAt, session };
   };
 
   return {
@@ -85,7 +85,7 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
     /** Lets a viewer or operator see what is wrong while the destination takes no writes. The session can only read. */
     openUnstored(user: User, ttl: number) {
       const expiresAt = new Date(Date.now() + Math.min(ttl, UNSTORED_TTL));
-      const session = { id: randomUUID(), name: user.name, role: 'viewer' as const, expiresAt };
+      const session = { id: randomUUID(), name: user.name, role: 'viewer' as const, teams: user.teams, expiresAt };
       return { ...session, token: tokenOf(session, stampOf(user)) };
     },
   };

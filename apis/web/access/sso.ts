@@ -1,6 +1,7 @@
 // Single sign-on: a proxy authenticates the user and passes the username and groups in headers.
 import { BlockList, isIPv6 } from 'node:net';
 import type { FastifyRequest } from 'fastify';
+import { NO_TEAMS, type TeamRole, type Teams } from '../../../messages/teams.ts';
 import { actorVia, BadCredentials, type Authenticator } from './actor.ts';
 
 type SsoSettings = Record<
@@ -13,9 +14,11 @@ const EVERYONE = '*';
 
 const listOf = (text: string): string[] => text.split(',').flatMap((entry) => entry.trim() || []);
 
-/** Returns an error message if the SSO settings are inconsistent. */
-export function faultOfSso(settings: SsoSettings): string | undefined {
+/** Returns an error message if the SSO settings are inconsistent. `teams` is undefined in a command that has not loaded the config. */
+export function faultOfSso(settings: SsoSettings, teams: Teams | undefined): string | undefined {
   const ofGroups = (['SSO_OPERATOR_GROUPS', 'SSO_VIEWER_GROUPS'] as const).filter((name) => listOf(settings[name])[0]);
+  const ofTeams = [...(teams?.values() ?? [])].flatMap(({ operators, viewers }) => [...operators, ...viewers]);
+  // A config with groups also runs without single sign-on, as on a developer's machine.
   if (settings.SSO_USER_HEADER === '') {
     const [stray = settings.SSO_GROUPS_HEADER && 'SSO_GROUPS_HEADER'] = ofGroups;
     return stray
@@ -24,23 +27,23 @@ export function faultOfSso(settings: SsoSettings): string | undefined {
   }
   if (settings.TRUSTED_PROXIES === '')
     return 'SSO_USER_HEADER needs TRUSTED_PROXIES, because any client can send that header. Set it to the address of your proxy';
-  if (ofGroups.length === 0)
+  if (teams && ofGroups.length + ofTeams.length === 0)
     return 'SSO_USER_HEADER is set, but nobody gets a role. Set SSO_OPERATOR_GROUPS or SSO_VIEWER_GROUPS to names of groups, or to * for all users';
   const naming = ofGroups.find((name) => listOf(settings[name]).some((group) => group !== EVERYONE));
-  return naming && settings.SSO_GROUPS_HEADER === ''
-    ? `${naming} needs SSO_GROUPS_HEADER. Set it to the header in which your proxy lists the groups of the user`
+  const needy = naming ?? (ofTeams.some((group) => group !== EVERYONE) && 'SSO_USER_HEADER with the groups of teams');
+  return needy && settings.SSO_GROUPS_HEADER === ''
+    ? `${needy} needs SSO_GROUPS_HEADER. Set it to the header in which your proxy lists the groups of the user`
     : undefined;
 }
 
 /** Authenticates users through a trusted proxy. Returns undefined if SSO is off. Users outside the configured groups get no desk access. */
-export function createSsoAuthenticator(settings: SsoSettings): Authenticator | undefined {
+export function createSsoAuthenticator(settings: SsoSettings, teams: Teams = NO_TEAMS): Authenticator | undefined {
   if (settings.SSO_USER_HEADER === '') return undefined;
   const proxies = new BlockList();
   for (const [address = '', bits] of listOf(settings.TRUSTED_PROXIES).map((entry) => entry.split('/')))
     if (bits === undefined) proxies.addAddress(address, familyOf(address));
     else proxies.addSubnet(address, Number(bits), familyOf(address));
-  const operators = listOf(settings.SSO_OPERATOR_GROUPS);
-  const viewers = listOf(settings.SSO_VIEWER_GROUPS);
+  const global = { operators: listOf(settings.SSO_OPERATOR_GROUPS), viewers: listOf(settings.SSO_VIEWER_GROUPS) };
 
   return (request) => {
     // Use the socket address. `request.ip` comes from X-Forwarded-For, so it identifies the client rather than the proxy.
@@ -50,7 +53,14 @@ export function createSsoAuthenticator(settings: SsoSettings): Authenticator | u
     if (name === '') return undefined;
     const groups = [EVERYONE, ...listOf(onlyHeader(request, settings.SSO_GROUPS_HEADER))];
     const isIn = (listed: readonly string[]) => listed.some((group) => groups.includes(group));
-    return actorVia('sso', name, isIn(operators) ? 'operator' : isIn(viewers) ? 'viewer' : 'customer');
+    const roleIn = ({ operators, viewers }: Record<'operators' | 'viewers', readonly string[]>) =>
+      isIn(operators) ? 'operator' : isIn(viewers) ? 'viewer' : undefined;
+    const roles = new Map<string, TeamRole>();
+    for (const [team, definition] of teams) {
+      const role = roleIn(definition);
+      if (role) roles.set(team, role);
+    }
+    return actorVia('sso', name, { role: roleIn(global) ?? 'customer', ...(roles.size > 0 && { teams: roles }) });
   };
 }
 

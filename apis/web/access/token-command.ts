@@ -4,6 +4,7 @@ import { type ApiToken, listTokens } from '../../../db/destination/access/api-to
 import { USER_NAME } from '../../../db/destination/access/users.ts';
 import { isDatabaseError } from '../../../db/errors.ts';
 import { createPool, type Pool } from '../../../db/pool.ts';
+import { faultOfTeamName } from '../../../messages/teams.ts';
 import { ConfigurationError, isDuration, parseDuration, readConfiguration } from '../../../runtime/configuration.ts';
 import { CodedError } from '../../../runtime/errors.ts';
 import { inColumns } from '../../../runtime/columns.ts';
@@ -51,22 +52,37 @@ export function requireValidName(name: string): void {
     );
 }
 
+/** Returns the values of `--team` without repeats. Throws a `ConfigurationError` if one is invalid. */
+export function readTeams(names: readonly string[] | undefined): string[] | undefined {
+  const [fault] = (names ?? []).flatMap((name) => faultOfTeamName(name) ?? []);
+  if (fault !== undefined) throw new ConfigurationError(`${fault}. For several teams, repeat --team.`);
+  return names && [...new Set(names)];
+}
+
+export const shownRole = (role: string, teams: readonly string[] | null): string =>
+  teams ? `${role} in ${teams.join(', ')}` : role;
+
 /** Prints only the token on standard output, so that a script can capture it. */
 export async function printNewToken(
   env: NodeJS.ProcessEnv,
   name: string,
-  { role, expires }: { role: ApiToken['role']; expires: string },
+  { role, team, expires }: { role: ApiToken['role']; team?: string[]; expires: string },
 ): Promise<void> {
   requireValidName(name);
+  const teams = readTeams(team) ?? null;
+  if (teams && role === 'sender')
+    throw new ConfigurationError(
+      'A sender only sends jobs, which belong to no team. Remove --team, or choose another role.',
+    );
   const lifetime = isDuration(expires) ? parseDuration(expires) : 0;
   if (lifetime <= 0 || lifetime > parseDuration(LONGEST_LIFETIME))
     throw new ConfigurationError(
       `--expires must be a number and a unit, such as 12h, 90d or 1y, and at most ${LONGEST_LIFETIME}.`,
     );
   const expiresAt = new Date(Date.now() + lifetime);
-  const token = await withTokens(env, (pool, actor) => createToken(pool, { name, role, expiresAt }, actor));
+  const token = await withTokens(env, (pool, actor) => createToken(pool, { name, role, teams, expiresAt }, actor));
   process.stderr.write(
-    `Created the token ${name} with the role ${role}, valid until ${timeOf(expiresAt)}. It is shown only once:\n`,
+    `Created the token ${name} with the role ${shownRole(role, teams)}, valid until ${timeOf(expiresAt)}. It is shown only once:\n`,
   );
   process.stdout.write(`${token}\n`);
 }
@@ -78,8 +94,8 @@ export async function printTokens(env: NodeJS.ProcessEnv, { json = false }: { js
     expires_at: expiresAt,
     last_used_at: lastUsedAt,
   }));
-  const rows = tokens.map(({ name, role, state, created_at, expires_at, last_used_at }) => [
-    ...[name, role, state],
+  const rows = tokens.map(({ name, role, teams, state, created_at, expires_at, last_used_at }) => [
+    ...[name, shownRole(role, teams), state],
     ...[created_at, expires_at, last_used_at].map((time) => (time ? timeOf(time) : 'never')),
   ]);
   const table = inColumns([['name', 'role', 'state', 'created', 'expires', 'last used'], ...rows], false).join('\n');

@@ -12,7 +12,7 @@ import { writeAudit } from '../../../db/destination/access/users.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
 import { CodedError } from '../../../runtime/errors.ts';
 import { onDestination } from '../requests.ts';
-import { actorVia, BadCredentials, type Authenticator, tokenIn } from './actor.ts';
+import { actorVia, BadCredentials, type Authenticator, rightsOf, tokenIn } from './actor.ts';
 
 /** Lets people and secret scanners recognize a token. */
 const PREFIX = 'oit_';
@@ -47,8 +47,8 @@ export function createTokenAuthenticator(pool: Pool): Authenticator {
     const known = await lookUp(token);
     const remedy = 'Create another one with "order-ingestion token create".';
     if (!known) throw new BadCredentials('TOKEN_INVALID', `This system has no such API token. ${remedy}`);
-    const { name, role, state, expiresAt } = known;
-    const actor = { ...actorVia('token', name, role), expiresAt };
+    const { name, state, expiresAt } = known;
+    const actor = { ...actorVia('token', name, rightsOf(known)), expiresAt };
     if (state === 'revoked')
       throw new BadCredentials('TOKEN_REVOKED', `The API token ${name} was revoked. ${remedy}`, actor.name);
     if (state === 'expired') {
@@ -66,11 +66,12 @@ export async function createToken(
   actor: string,
   token = generateToken(),
 ): Promise<string> {
-  const { name, role, expiresAt } = wanted;
+  const { name, role, teams, expiresAt } = wanted;
   await inTransaction(pool, async (client) => {
     if (!(await addToken(client, hashOfToken(token), wanted)))
       throw new CodedError('NAME_TAKEN', `There is already a token ${name}. Revoke it, or choose another name.`);
-    await writeAudit(client, { actor, action: 'token_created', detail: { name, role, expires_at: expiresAt } });
+    const detail = { name, role, ...(teams && { teams }), expires_at: expiresAt };
+    await writeAudit(client, { actor, action: 'token_created', detail });
   });
   return token;
 }

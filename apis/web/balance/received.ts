@@ -18,6 +18,9 @@ const QueueState = Type.Object({
       'unreachable: its broker does not respond, or refuses the login. unsupported: a hazard forbids reading it.',
   }),
   backlog: nullable(Type.Integer(), 'Messages that are ready in the queue. Null unless it is readable.'),
+  kind: Type.Optional(
+    Type.String({ description: 'Set if it stands for all queues that the patterns of this kind take.' }),
+  ),
   sends_back: Type.Optional(Type.Literal(true, { description: "Only set for another program's dead-letter queue." })),
   hazards: Type.Optional(
     Type.Array(

@@ -1,3 +1,4 @@
+import type { FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import {
   type Command,
@@ -7,6 +8,7 @@ import {
   startEdit,
   startOperation,
 } from '../../../db/destination/dead-letters/commands.ts';
+import { EVERYTHING } from '../../../db/destination/dead-letters/scope.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import {
   claimedMessageId,
@@ -24,14 +26,17 @@ import { SCHEDULE_SOURCE } from '../../../messages/outgoing.ts';
 import { type Received, receivedOf } from '../../../messages/received.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { FOR_TEAMS } from '../access/guard.ts';
 import type { Services } from '../services.ts';
 import { dryRun, DryRunAnswer } from './dry-run.ts';
 import { LetterChanges } from '../desk/editor.ts';
 import { registerForeignEdit } from '../desk/foreign-edit.ts';
-import { abortedOnClose, bodyOf, onDestination, plainText } from '../requests.ts';
+import { requireOwnLetter } from '../desk/own-letter.ts';
+import { bodyOf, onDestination, plainText } from '../requests.ts';
 import { MessageParams, strict } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
 import { placementOfLetter } from './placements.ts';
+import { readerOf } from './reader.ts';
 import { requireTarget } from '../desk/redirect.ts';
 import { countUnknownFates, type LeftOut, nothingSelected, readSelection, SelectionAsked } from './selection.ts';
 
@@ -131,16 +136,26 @@ export function registerCommands(
 ): void {
   const { kinds, deskPool: pool, guard, env, queues } = services;
   const onRequest = guard.requireRole('operator');
-  const start = (command: Command, leftOut: LeftOut = {}) =>
+
+  /** A user can be an operator in one team, and a viewer in another. */
+  async function isOnlyViewerOf(request: FastifyRequest, command: Command): Promise<boolean> {
+    if (command.selection.scope === EVERYTHING) return false;
+    const { scope } = await guard.accessOf(request);
+    return (await countSelected(pool, { ...command, selection: { ...command.selection, scope } })).length > 0;
+  }
+
+  const start = (request: FastifyRequest, command: Command, leftOut: LeftOut = {}) =>
     onDestination(async () => {
       const operation = await startOperation(pool, command);
-      if (operation === undefined) throw await nothingSelected(pool, command, kinds, leftOut);
-      return shownOperation(operation, kinds);
+      if (operation) return shownOperation(operation, kinds);
+      if (await isOnlyViewerOf(request, command))
+        throw guard.refuse(request, 'You are only a viewer of these letters.');
+      throw await nothingSelected(pool, command, kinds, leftOut);
     });
 
   for (const { act, body, summary } of COMMANDS) {
     const schema = { tags: ['desk'], summary, body, response: { 200: DryRunAnswer, ...started } };
-    app.post(`/v0/dead-letters/${act}`, { onRequest, bodyLimit, schema }, async (request, reply) => {
+    app.post(`/v0/dead-letters/${act}`, { onRequest, config: FOR_TEAMS, bodyLimit, schema }, async (request, reply) => {
       const asked = request.body;
       const options = {
         act,
@@ -151,28 +166,36 @@ export function registerCommands(
         again: 'again' in asked && asked.again,
         to: 'to' in asked ? plainText('to', asked.to) : null,
       };
-      const signal = abortedOnClose(reply);
-      const reader = { pool, kinds, readsData: true, signal };
+      const reader = await readerOf({ pool, kinds, guard }, request, reply, 'operator');
+      const { access, signal } = reader;
       const { selection, leftOut: unread } = await readSelection(asked.selection, options, reader);
-      const command = { ...options, selection };
+      const command: Command = { ...options, selection, allowedTargets: access.member?.patterns ?? null };
       if (asked.dry_run === true)
         return {
-          ...(await onDestination(() => dryRun(command, { kinds, pool, env, logger: request.log }, signal))),
+          ...(await onDestination(() => dryRun(command, { kinds, pool, env, logger: request.log, access }, signal))),
           ...unread,
           ...(await countUnknownFates(pool, command)),
         };
-      if (command.to !== null)
-        await requireTarget(command.to, await onDestination(() => countSelected(pool, command)), services);
+      if (options.to !== null) {
+        const selected = await onDestination(() => countSelected(pool, command));
+        command.targets = await requireTarget(options.to, selected, { kinds, env, access });
+      }
       const leftOut = { ...unread, ...(await countUnknownFates(pool, command)) };
-      return reply.code(202).send({ ...(await start(command, leftOut)), ...leftOut });
+      return reply.code(202).send({ ...(await start(request, command, leftOut)), ...leftOut });
     });
   }
 
   app.post('/v0/dead-letters/rebuild', { onRequest, schema: rebuildSchema }, async (request, reply) => {
     if (queues?.note)
       throw new ApiError(409, 'NO_BROKER', 'There is no queue to rebuild, because the config has broker: false.');
-    const all = { act: 'rebuild', selection: { filter: {} }, comment: null, rate: null, maxDeadShare: null } as const;
-    return reply.code(202).send(await start({ ...all, actor: guard.actorOf(request).name }));
+    const all = {
+      act: 'rebuild',
+      selection: { scope: EVERYTHING, filter: {} },
+      comment: null,
+      rate: null,
+      maxDeadShare: null,
+    } as const;
+    return reply.code(202).send(await start(request, { ...all, actor: guard.actorOf(request).name }));
   });
 
   const editForeign = registerForeignEdit(app, services);
@@ -180,12 +203,13 @@ export function registerCommands(
     onRequest,
     bodyLimit,
     schema: editSchema,
-    config: { checksNesting: true, keepsSpellings: true } as const,
+    config: { ...FOR_TEAMS, checksNesting: true, keepsSpellings: true } as const,
   };
   app.post('/v0/dead-letters/:message_id/edit', editOptions, async (request, reply) => {
     const messageId = request.params.message_id.toLowerCase();
     const { body, changes, cycle, comment } = request.body;
     if (!body === !changes) throw invalidRequest('An edit needs either body or changes.');
+    await requireOwnLetter({ pool, guard }, request, (id) => refusalOf(id, cycle, { refused: 'unknown' }), 'operator');
     const operation = await onDestination(async () => {
       const letter = (await readMessages(pool, [messageId])).get(messageId);
       if (letter === undefined) return { refused: 'unknown' } as const;
@@ -195,7 +219,7 @@ export function registerCommands(
         throw new ApiError(409, 'LETTER_SENT_BACK', 'This message belongs to another program. Send changes instead.');
       if (!takesChanges && changes) throw invalidRequest('Only the letters of other programs take changes. Send body.');
       const asked = { messageId, cycle, actor: guard.actorOf(request).name, comment: plainText('comment', comment) };
-      if (changes) return editForeign(letter.kind, changes, asked);
+      if (changes) return editForeign(letter.kind, changes, asked, await guard.accessOf(request, 'operator'));
       const edit = editOf(await withLargeBody(pool, letter), { ...body }, kinds);
       return startEdit(pool, { ...asked, ...edit, group: placementOfLetter(letter, edit.body, kinds).group });
     });

@@ -135,7 +135,7 @@ test('a letter is shown with any kind of body and with its history, even after a
   await startOperation(desk.pool, {
     ...{
       act: 'redrive',
-      selection: { messageIds: [id] },
+      selection: { scope: null, messageIds: [id] },
       actor: 'ada',
       comment: 'try',
       rate: null,

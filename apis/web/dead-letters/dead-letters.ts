@@ -1,4 +1,3 @@
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import {
   countLetters,
@@ -12,8 +11,9 @@ import type { Kinds } from '../../../messages/message-kind.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import { withoutUndefined } from '../../../runtime/options.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { FOR_TEAMS } from '../access/guard.ts';
 import { byKind, groupedBy, KindQuery, namesAsked, sumOf } from '../by-kind.ts';
-import { abortedOnClose, onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
+import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { registerExport } from './export.ts';
@@ -21,6 +21,7 @@ import { filterFields, ForeignFields, type Reader, selectLetters, Unread } from 
 import { Preview, readPreviews } from '../desk/letter-content.ts';
 import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
+import { readerOf } from './reader.ts';
 
 const tags = ['desk'];
 
@@ -33,7 +34,7 @@ export const LetterSummary = named('LetterSummary', {
   queue: nullable(
     Type.Integer(),
     'Messages in dlq_queue. It keeps every dead letter since the last rebuild, even those that were redriven. Null if the ' +
-      'broker does not respond.',
+      'broker does not respond, and for a member of teams.',
   ),
 });
 const summarySchema = {
@@ -109,13 +110,7 @@ type DeadLetterServices = LetterServices & { queues: Pick<Services['queues'], 'r
 /** Registers the read-only `/v0/dead-letters` routes, which list, count, group, show and download dead letters. */
 export function registerDeadLetters(app: HttpServer, services: DeadLetterServices): void {
   const { kinds, pool, queues, guard } = services;
-  const onRequest = guard.reading;
-  const readerOf = async (request: FastifyRequest, reply: FastifyReply): Promise<Reader> => ({
-    pool,
-    kinds,
-    signal: abortedOnClose(reply),
-    readsData: await guard.isViewer(request),
-  });
+  const options = { onRequest: guard.reading, config: FOR_TEAMS };
 
   async function shownLetters(rows: DeadLetterRow[], { readsData }: Reader): Promise<Static<typeof ListedLetter>[]> {
     const ids = rows.map(({ messageId }) => messageId);
@@ -130,10 +125,11 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     }));
   }
 
-  app.get('/v0/dead-letters/summary', { onRequest, schema: summarySchema }, async ({ query }) => {
+  app.get('/v0/dead-letters/summary', { ...options, schema: summarySchema }, async (request) => {
+    const { scope, member } = await guard.accessOf(request);
     const [counts, queue] = await Promise.all([
-      onDestination(() => countLetters(pool, namesAsked(query.kind, kinds))),
-      queues.readyIn(DEAD_LETTER_QUEUE),
+      onDestination(() => countLetters(pool, scope, namesAsked(request.query.kind, kinds))),
+      member ? undefined : queues.readyIn(DEAD_LETTER_QUEUE),
     ]);
     const inState = (some: typeof counts, wanted: string) => some.filter(({ state }) => state === wanted);
     const statesOf = (some: typeof counts) => ({
@@ -151,21 +147,21 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     };
   });
 
-  app.get('/v0/dead-letters/groups', { onRequest, schema: groupsSchema }, async (request, reply) => {
+  app.get('/v0/dead-letters/groups', { ...options, schema: groupsSchema }, async (request, reply) => {
     const { after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (letters, causeKey) => ({ letters: Number(letters), causeKey }));
-    const { selection, counts } = await selectLetters(asked, await readerOf(request, reply));
+    const { selection, counts } = await selectLetters(asked, await readerOf(services, request, reply));
     if (selection === undefined) return { groups: [], next: null };
     const groups = await onDestination(() => readLetterGroups(pool, selection, limit + 1, place));
     const { page, next } = pageOf(groups, limit, (last) => writeCursor(last.letters, last.causeKey));
     return { groups: page.map((group) => shownGroup(group, kinds)), ...counts, next };
   });
 
-  app.get('/v0/dead-letters', { onRequest, schema: lettersSchema }, async (request, reply) => {
+  app.get('/v0/dead-letters', { ...options, schema: lettersSchema }, async (request, reply) => {
     const { message_id, order, after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order, limit: limit + 1, after: place };
-    const reader = await readerOf(request, reply);
+    const reader = await readerOf(services, request, reply);
     const { selection, counts } = await selectLetters(asked, reader, { ...range, only: message_id, looksAhead: true });
     if (selection === undefined) return { dead_letters: [], next: null };
     const letters = await onDestination(() => readDeadLetters(pool, selection, range));

@@ -3,6 +3,7 @@ import { withAttemptLog } from '../../../config/broker.ts';
 import { findLogUrl } from '../../../db/attempt-log/choose.ts';
 import { openAttemptLog } from '../../../db/attempt-log/open.ts';
 import { readStates, startOperation } from '../../../db/destination/dead-letters/commands.ts';
+import { EVERYTHING } from '../../../db/destination/dead-letters/scope.ts';
 import { locateLanes } from '../../../db/destination/configs.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { isUuid } from '../../../messages/body.ts';
@@ -29,7 +30,7 @@ export async function redriveDirectly(
   }: { pool: Pool; env: NodeJS.ProcessEnv; kinds: Kinds; logger: Logger; actor: string },
 ): Promise<number> {
   const messageIds = ids.map((id) => id.toLowerCase());
-  const states = await readStates(pool, messageIds.filter(isUuid));
+  const states = await readStates(pool, EVERYTHING, messageIds.filter(isUuid));
   const others = messageIds.filter((id) => states.get(id) !== 'dead');
   if (others.length > 0)
     throw new ConfigurationError(
@@ -44,7 +45,7 @@ export async function redriveDirectly(
     settings.migrates,
   );
   try {
-    const selection = { messageIds };
+    const selection = { scope: EVERYTHING, messageIds };
     const operation = await startOperation(pool, {
       act: 'redrive',
       selection,

@@ -7,8 +7,10 @@ import { readLosses } from '../../../db/destination/recovery/losses.ts';
 import type { Pool } from '../../../db/pool.ts';
 import type { StoredLetter } from '../../../desk/letter.ts';
 import { readLetters } from '../../../desk/store/letters.ts';
+import type { Access } from '../../../desk/teams/access.ts';
 import { causeOf } from '../../../messages/cause.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
+import { shownName } from '../../../messages/virtual-hosts.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { byKind, sumOf } from '../by-kind.ts';
@@ -76,6 +78,7 @@ interface Context {
   pool: Pool;
   env: NodeJS.ProcessEnv | undefined;
   logger: Pick<Logger, 'warn'>;
+  access: Access;
 }
 
 /** A dry run checks at most `MAX_CHECKED` dead letters per kind, and stops checking after `CHECK_TIMEOUT` milliseconds, not counting the first letter. */
@@ -96,7 +99,7 @@ export async function dryRun(command: Command, context: Context, givenUp: AbortS
   const { kinds, pool } = context;
   const { id, causes, ...counted } = await previewCommand(pool, command, givenUp);
   if (command.to) await requireTarget(command.to, counted.kinds, context);
-  const selection = { counted: { by: 'preview', id, listed: counted.count } } as const;
+  const selection = { scope: command.selection.scope, counted: { by: 'preview', id, listed: counted.count } } as const;
   return {
     ...counted,
     preview: id,
@@ -113,7 +116,7 @@ export async function dryRun(command: Command, context: Context, givenUp: AbortS
 async function checkLetters(
   command: Command,
   selected: Preview['kinds'],
-  { kinds, pool, env, logger }: Context,
+  { kinds, pool, env, logger, access }: Context,
   givenUp: AbortSignal,
 ): Promise<Pick<Answer, 'targets' | 'hazards' | 'refusals' | 'queues' | 'unchecked'>> {
   const checkerOf = checkersIn(kinds, env);
@@ -131,14 +134,14 @@ async function checkLetters(
     try {
       const [kind, checker] = [kinds.get(name), await checkerOf(name)];
       if (!kind || !checker) continue;
-      choices.push(await checker.targets());
+      choices.push((await checker.targets()).filter((queue) => access.has(shownName(queue, kind))));
       const ids = await readSelected(pool, command, name, MAX_CHECKED);
       const unknown = await countUnknownAmong(pool, hasIdAmong(ids));
       if (unknown > 0) hazards.add(MAY_BE_PROCESSED, unknown);
       for await (const letter of eachLetter(pool, ids)) {
         if (givenUp.aborted || performance.now() > (deadline ?? Infinity)) break;
         const outlook = await checker.check(letter, options);
-        const { queue, consumers = null, refusal, candidates, ...found } = forecastOf(kind, letter, outlook);
+        const { queue, consumers = null, refusal, candidates, ...found } = forecastOf(kind, letter, outlook, access);
         deadline ??= performance.now() + responseTimeout(CHECK_TIMEOUT);
         if (queue !== undefined) targets.add({ queue, consumers });
         if (refusal !== undefined) refusals.add({ reason: refusal, ...(candidates && { candidates }) });

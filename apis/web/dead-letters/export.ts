@@ -3,13 +3,15 @@ import Type, { type Static } from 'typebox';
 import { MAX_SHOWN_BYTES, readDeadLetters } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { readLetterBodies } from '../../../db/destination/dead-letters/bodies.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { FOR_TEAMS } from '../access/guard.ts';
 import { withoutHidden } from '../messages/content.ts';
-import { abortedOnClose, onDestination, readCursor, writeCursor } from '../requests.ts';
+import { onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
 import { filterFields, selectLetters, Unread } from './filter.ts';
 import { readSmallDocuments } from '../desk/letter-document.ts';
 import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices } from './letter.ts';
+import { readerOf } from './reader.ts';
 
 /** Page limits: the maximum number of dead letters and their maximum total body size. */
 const PAGE = { letters: 1_000, bytes: 4 * 1024 * 1024 };
@@ -40,12 +42,14 @@ const schema = {
 };
 
 /** `GET /v0/dead-letters/export`. Always requires a login, because the export may include payloads from other programs. */
-export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterServices): void {
-  app.get('/v0/dead-letters/export', { onRequest: guard.requireRole('viewer'), schema }, async ({ query }, reply) => {
-    const { message_id: id, after, ...asked } = query;
+export function registerExport(app: HttpServer, services: LetterServices): void {
+  const { kinds, pool, guard } = services;
+  const options = { onRequest: guard.requireRole('viewer'), config: FOR_TEAMS, schema };
+  app.get('/v0/dead-letters/export', options, async (request, reply) => {
+    const { message_id: id, after, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order: 'newest', limit: PAGE.letters, after: place } as const;
-    const reader = { pool, kinds, readsData: true, signal: abortedOnClose(reply) };
+    const reader = await readerOf(services, request, reply);
     const { selection, counts } = await selectLetters(asked, reader, { ...range, only: id });
     if (selection === undefined) return { dead_letters: [], next: null };
     const found = await onDestination(() => readDeadLetters(pool, selection, range));

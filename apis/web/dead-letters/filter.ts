@@ -5,6 +5,8 @@ import type { Hit } from '../../../db/destination/dead-letters/scan.ts';
 import type { DeadLetterFilter, Selection } from '../../../db/destination/dead-letters/selection.ts';
 import type { SearchContext } from '../../../desk/search/current.ts';
 import { searchSelection } from '../../../desk/search/search.ts';
+import type { Access } from '../../../desk/teams/access.ts';
+import type { Ownership } from '../../../desk/teams/ownership.ts';
 import { isPlain } from '../../../messages/failure.ts';
 import { wantedOf } from '../../../messages/fields/search.ts';
 import { readWhere, TESTS, type Where, WhereError } from '../../../messages/fields/where.ts';
@@ -16,6 +18,7 @@ import { withinTime } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
 import { FateName } from '../desk/letter-facts.ts';
 import { requireKnownFields } from '../desk/known-fields.ts';
+import { queueFields, QueueName } from '../desk/queue-choice.ts';
 
 export const LetterState = Type.Enum(['dead', 'discarded'], {
   description: 'dead: needs a decision by an operator. discarded: abandoned, with a reason.',
@@ -29,12 +32,6 @@ export const Reason = Type.Enum([
   'erased',
 ]);
 
-export const QueueName = Type.String({
-  minLength: 1,
-  maxLength: 511,
-  description:
-    "The queue in which another program's letter died, or its dead-letter queue if the letter names none. Outside the virtual host of `RABBITMQ_URL`, its name is `queue@vhost`.",
-});
 export const ForeignFields = {
   queue: QueueName,
   death: Type.Enum(Object.keys(DEATHS) as ForeignDeath['death'][], {
@@ -60,14 +57,7 @@ export const filterFields = {
       description: 'Only letters of one of these kinds.',
     }),
   ),
-  queue: Type.Optional(QueueName),
-  queues: Type.Optional(
-    Type.Array(QueueName, {
-      minItems: 1,
-      maxItems: 200,
-      description: 'Only letters that died in one of these queues.',
-    }),
-  ),
+  ...queueFields,
   fate: Type.Optional(FateName),
   reason: Type.Optional(Reason),
   cause_key: Type.Optional(Uuid('The `cause_key` of a group.')),
@@ -104,7 +94,7 @@ const ISO_8601 = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d{1,9})?)?(Z|[+-]\d{
 
 /** Normalizes a filter, except for `q` and `where`. Returns undefined if it can never match. Throws a 400 `ApiError` for an invalid time. */
 export function readLetterFilter(
-  { title, kind, kinds: anyKind, q, ...asked }: LetterFilter,
+  { title, kind, kinds: anyKind, q, ...asked }: Omit<LetterFilter, 'queue_patterns'>,
   kinds: Kinds,
 ): DeadLetterFilter | undefined {
   delete asked.where;
@@ -123,6 +113,17 @@ export function readLetterFilter(
   };
 }
 
+/** Replaces `queue_patterns` with the names that match now, so an operation records the queues that it acts on. */
+export async function withQueueNames<Asked extends LetterFilter>(
+  { queue_patterns: patterns, ...asked }: Asked,
+  { access, readOwnership }: Pick<Reader, 'access' | 'readOwnership'>,
+): Promise<Omit<Asked, 'queue_patterns'>> {
+  if (!patterns) return asked;
+  const { places, matches } = await readOwnership();
+  const matching = places.map(({ queue }) => queue).filter((queue) => access.has(queue) && matches(patterns, queue));
+  return { ...asked, queues: [...new Set([...(asked.queues ?? []), ...matching])].sort() };
+}
+
 /** A search is vague, so it may select fewer letters than conditions. */
 export const MAX_MATCHES = { q: 20_000, where: 1_000_000 };
 /** In milliseconds. */
@@ -139,6 +140,8 @@ function readConditions(texts: readonly string[] = []): Where[] {
 /** `signal` is aborted when the client has gone. */
 export interface Reader extends SearchContext {
   readsData: boolean;
+  access: Access;
+  readOwnership: () => Promise<Ownership>;
 }
 
 /** With `looksAhead`, the last match only shows that there is another page, so the letters before it are counted with that page. */
@@ -170,13 +173,14 @@ export async function selectLetters(
   page?: Page,
 ): Promise<{ selection: Selection | undefined; counts: { unread?: number } }> {
   const { q } = asked;
-  const filter = readLetterFilter(asked, reader.kinds);
+  const filter = readLetterFilter(await withQueueNames(asked, reader), reader.kinds);
+  const { scope } = reader.access;
   const where = readConditions(asked.where);
-  const selection = filter && { filter, messageIds: page?.only === undefined ? undefined : [page.only] };
+  const selection = filter && { scope, filter, messageIds: page?.only === undefined ? undefined : [page.only] };
   if (!selection || (q === undefined && where.length === 0)) return { selection, counts: {} };
   if (where.length > 0 && !readsData)
     throw new ApiError(401, 'NOT_LOGGED_IN', 'A filter by fields reads the bodies of letters. Log in as a viewer.');
-  if (where.length > 0 && !page?.after) await requireKnownFields(where, { filter }, reader);
+  if (where.length > 0 && !page?.after) await requireKnownFields(where, { scope, filter }, reader);
   const search = { kinds: reader.kinds, wanted: q === undefined ? undefined : wantedOf(q), where, readsData };
   const by = where.length > 0 ? 'where' : 'q';
   const limit = { time: SEARCH_TIME[by], message: `There are too many letters to search. ${ADVICE}` };

@@ -10,6 +10,7 @@ import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { FOR_TEAMS } from '../access/guard.ts';
 import { HTTP_SOURCE, SCHEDULE_SOURCE, FOLLOW_UP_SOURCE } from '../../../messages/outgoing.ts';
 import { hideOf } from '../../../messages/table-patterns.ts';
 import {
@@ -38,6 +39,7 @@ import { ContentFields } from '../desk/letter-content.ts';
 import { createLetterReader } from '../desk/letter-details.ts';
 import { readDocument } from '../desk/letter-document.ts';
 import { FactFields, shownFacts } from '../desk/letter-facts.ts';
+import { requireOwnLetter } from '../desk/own-letter.ts';
 
 const tags = ['desk'];
 
@@ -157,17 +159,19 @@ export type LetterServices = Pick<
 /** `GET /v0/dead-letters/{message_id}`, `/body` and `/original`: shows and downloads one dead letter. */
 export function registerLetter(app: HttpServer, services: LetterServices): void {
   const { kinds, pool, guard, attemptLog, attemptLogTtl: ttl, maxAttempts, logger } = services;
-  const onRequest = guard.reading;
+  const options = { onRequest: guard.reading, config: FOR_TEAMS };
+  const notFound = (messageId: string) =>
+    new ApiError(
+      404,
+      'DEAD_LETTER_UNKNOWN',
+      `There is no dead letter ${messageId}. Check the ID.${retentionHint(kinds)}`,
+    );
 
   async function readLetter(request: FastifyRequest<{ Params: { message_id: string } }>, reply: FastifyReply) {
     const messageId = request.params.message_id.toLowerCase();
+    await requireOwnLetter(services, request, notFound);
     const letter = await onDestination(() => readLetterDetails(pool, messageId));
-    if (letter === undefined)
-      throw new ApiError(
-        404,
-        'DEAD_LETTER_UNKNOWN',
-        `There is no dead letter ${messageId}. Check the ID.${retentionHint(kinds)}`,
-      );
+    if (letter === undefined) throw notFound(messageId);
     // Always require a login for external messages, which may contain personal data or credentials, and for follow-ups, which may copy them.
     // The data of a schedule comes from the config, which is not public either.
     const bodies = [letter.body(), ...letter.events.map(({ bodyBefore }) => bodyBefore)];
@@ -197,15 +201,16 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
 
   const readContent = createContentReader(pool, kinds);
   const readForeign = createLetterReader(services);
-  app.get('/v0/dead-letters/:message_id', { onRequest, schema: detailsSchema }, async (request, reply) => {
+  app.get('/v0/dead-letters/:message_id', { ...options, schema: detailsSchema }, async (request, reply) => {
     const letter = await readLetter(request, reply);
     const summary = shownDetails(letter, kinds);
+    const access = await guard.accessOf(request);
     return {
       ...summary,
       ...(await readAttempts(letter)),
       ...(letter.reason === 'canceled' && { error_stack: null }),
       ...(letter.foreign
-        ? await onDestination(() => readForeign(letter, summary))
+        ? await onDestination(() => readForeign(letter, summary, access))
         : await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
       ...(await readShownQueuePosition(letter, request, services)),
       sends_back: isForeign(kinds, letter.kind),
@@ -226,7 +231,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
   }
 
   for (const [part, schema] of Object.entries(DOWNLOADS))
-    app.get(`/v0/dead-letters/:message_id/${part}`, { onRequest, schema }, async (request, reply) => {
+    app.get(`/v0/dead-letters/:message_id/${part}`, { ...options, schema }, async (request, reply) => {
       const letter = await readLetter(request, reply);
       const { messageId, bodyBytes: size } = letter;
       const downloads = await onDestination(() => readDownloads(letter));

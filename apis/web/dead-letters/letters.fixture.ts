@@ -25,6 +25,8 @@ import { createBareServer } from '../../../test/harness/http-server.ts';
 import { createVhost, drain, type RunningBroker } from '../../../test/harness/vhosts.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { createMetricsRegistry } from '../../../runtime/meters.ts';
+import { FULL_ACCESS } from '../../../desk/teams/access.ts';
+import { ApiError } from '../../http/errors.ts';
 import type { Guard } from '../access/guard.ts';
 import { createWebMetrics } from '../metrics.ts';
 import { startWorker } from './worker.ts';
@@ -162,6 +164,12 @@ export const openGuard: Guard = {
   isViewer: () => Promise.resolve(true),
   userOf: () => Promise.resolve(ada.name),
   isStillViewer: () => Promise.resolve(true),
+  hasTeams: false,
+  teamsIn: () => undefined,
+  accessOf: () => Promise.resolve(FULL_ACCESS),
+  readOwnership: () =>
+    Promise.resolve({ places: [], queues: [], locate: () => [], teamsOf: () => [], matches: () => false }),
+  refuse: (_, message) => new ApiError(403, 'ROLE_REFUSED', message),
 };
 
 /** Serves routes until the test is finished. `ask` checks the status and schema of the response. */

@@ -1,3 +1,4 @@
+import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { askedFilter } from '../../../db/destination/dead-letters/selection.ts';
 import {
@@ -13,18 +14,22 @@ import {
   readOperation,
   readOperations,
   readWorstError,
+  scopeOf,
   type Operation as KnownOperation,
   type StateChange,
 } from '../../../db/destination/dead-letters/operations.ts';
 import { countUnsent } from '../../../desk/store/due-sends.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
+import type { TeamRole } from '../../../messages/teams.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { FOR_TEAMS } from '../access/guard.ts';
 import { currentName, KindAsked, namesAsked } from '../by-kind.ts';
 import type { Services } from '../services.ts';
 import { LetterFilter, Unread } from './filter.ts';
 import { FateName } from '../desk/letter-facts.ts';
+import { chosenAccess, queueFields } from '../desk/queue-choice.ts';
 import { Death } from './letter.ts';
 import { UnknownFates } from './selection.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
@@ -81,6 +86,9 @@ export const Operation = named('Operation', {
   kinds: Type.Array(Type.String(), {
     description: 'The kinds of its messages, sorted by name. Empty if they were not recorded.',
   }),
+  queues: Type.Array(Type.String(), {
+    description: "The queues in which other programs' letters had died, and the one that was chosen for them.",
+  }),
   sends_back: Type.Optional(
     Type.Boolean({ description: 'True if all its messages belong to other programs. Otherwise missing.' }),
   ),
@@ -133,13 +141,14 @@ export const OperationPage = named('OperationPage', {
   next: Next,
 });
 export const OperationQuery = Type.Object(
-  { kind: KindAsked, after: After, limit: Limit },
+  { kind: KindAsked, ...queueFields, after: After, limit: Limit },
   { additionalProperties: false },
 );
 
 const operationsSchema = {
   tags,
   summary: 'List the operations of the desk, newest first',
+  description: 'A member of teams only gets those whose letters and queues are all theirs.',
   querystring: OperationQuery,
   response: { 200: OperationPage },
 };
@@ -205,34 +214,43 @@ export function registerOperations(
     const unsent = maySend ? await countUnsent(pool, operation.id) : 0;
     return shownOperation(operation, kinds, fates, await explainStop(operation, fates), unsent);
   }
-  const onRequest = guard.reading;
 
-  app.get('/v0/operations', { onRequest, schema: operationsSchema }, async ({ query: { kind, limit, after } }) => {
+  /** Rejects with an `ApiError` unless the operation exists, and the caller has this role on all its queues. */
+  async function find(request: FastifyRequest<{ Params: { id: string } }>, role?: TeamRole): Promise<KnownOperation> {
+    const { id } = request.params;
+    const operation = await onDestination(() => readOperation(pool, id));
+    const hasRole = async (wanted?: TeamRole) => {
+      const { member, has } = await guard.accessOf(request, wanted);
+      return operation && (!member || scopeOf(operation)?.every(has));
+    };
+    if (!operation || !(await hasRole())) throw unknown(id, kinds);
+    if (role && !(await hasRole(role))) throw guard.refuse(request, 'You are only a viewer of this operation.');
+    return operation;
+  }
+  const options = { onRequest: guard.reading, config: FOR_TEAMS };
+
+  app.get('/v0/operations', { ...options, schema: operationsSchema }, async (request) => {
+    const { kind, limit, after, ...asked } = request.query;
+    const { scope } = await guard.accessOf(request);
+    const { scope: queues } = await chosenAccess(guard, request, asked);
     const place = readCursor(after, ['time', 'id'], (at, id) => ({ at, id }));
     return onDestination(async () => {
-      const rows = await readOperations(pool, limit + 1, place, namesAsked(kind, kinds));
+      const rows = await readOperations(pool, limit + 1, place, { scope, queues, kinds: namesAsked(kind, kinds) });
       const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.place, last.id));
       const fates = await readFates(page);
       return { operations: await Promise.all(page.map((one) => withError(one, fates))), next };
     });
   });
 
-  app.get('/v0/operations/:id', { onRequest, schema: operationSchema }, async ({ params: { id } }) =>
-    onDestination(async () => {
-      const operation = await readOperation(pool, id);
-      if (operation === undefined) throw unknown(id, kinds);
-      return withError(operation);
-    }),
+  app.get('/v0/operations/:id', { ...options, schema: operationSchema }, (request) =>
+    onDestination(async () => withError(await find(request))),
   );
 
-  app.get('/v0/operations/:id/messages', { onRequest, schema: messagesSchema }, async ({ params: { id }, query }) => {
-    const { state, after, limit } = query;
+  app.get('/v0/operations/:id/messages', { ...options, schema: messagesSchema }, async (request) => {
+    const { state, after, limit } = request.query;
     const place = readCursor(after, ['id'], (messageId) => messageId);
-    const rows = await onDestination(async () => {
-      const found = await readActed(pool, id, { state, after: place, limit: limit + 1 });
-      if (found.length === 0 && (await readOperation(pool, id)) === undefined) throw unknown(id, kinds);
-      return found;
-    });
+    const { id } = await find(request);
+    const rows = await onDestination(() => readActed(pool, id, { state, after: place, limit: limit + 1 }));
     const { page, next } = pageOf(rows, limit, ({ messageId }) => messageId);
     return {
       messages: page.map(({ why, ...row }) => ({
@@ -251,8 +269,8 @@ export function registerOperations(
     };
     const schema = { tags, summary: CHANGES[change], params, response };
     const mayChange = guard.requireRole('operator');
-    app.post(`/v0/operations/:id/${change}`, { onRequest: mayChange, schema }, async (request) => {
-      const { id } = request.params;
+    app.post(`/v0/operations/:id/${change}`, { ...options, onRequest: mayChange, schema }, async (request) => {
+      const { id } = await find(request, 'operator');
       const result = await onDestination(() => changeOperation(pool, id, change, guard.actorOf(request).name));
       if (result === undefined) throw unknown(id, kinds);
       const { operation, changed } = result;

@@ -3,6 +3,7 @@ import Type, { type Static } from 'typebox';
 import { type Command, readStates } from '../../../db/destination/dead-letters/commands.ts';
 import { TAKES } from '../../../db/destination/dead-letters/operations.ts';
 import { countLeftOut, findPreview } from '../../../db/destination/dead-letters/previews.ts';
+import type { Scope } from '../../../db/destination/dead-letters/scope.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
@@ -11,7 +12,7 @@ import { counted } from '../../../runtime/progress.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { onDestination } from '../requests.ts';
 import { Uuid } from '../schemas.ts';
-import { LetterFilter, type Reader, readLetterFilter, selectLetters } from './filter.ts';
+import { LetterFilter, type Reader, readLetterFilter, selectLetters, withQueueNames } from './filter.ts';
 
 export const MAX_IDS = 1_000;
 const MessageIds = Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: MAX_IDS });
@@ -54,12 +55,13 @@ export async function readSelection(
   action: Pick<Command, 'act' | 'again'>,
   reader: Reader,
 ): Promise<{ selection: Selection; leftOut: LeftOut }> {
-  const previewed = asked.preview === undefined ? undefined : await requirePreview(reader.pool, asked.preview);
+  const { scope } = reader.access;
+  const previewed = asked.preview === undefined ? undefined : await requirePreview(reader.pool, scope, asked.preview);
   if ('message_ids' in asked) {
     const messageIds = [...new Set(asked.message_ids.map((id) => id.toLowerCase()))];
-    return { selection: { messageIds, counted: previewed }, leftOut: {} };
+    return { selection: { scope, messageIds, counted: previewed }, leftOut: {} };
   }
-  const { selection, leftOut } = await readFilter(asked.filter, action, reader);
+  const { selection, leftOut } = await readFilter(await withQueueNames(asked.filter, reader), action, reader);
   return { selection: { ...selection, counted: previewed }, leftOut };
 }
 
@@ -68,15 +70,15 @@ export async function countUnknownFates(pool: Pool, command: Command): Promise<L
   return letters > 0 ? { unknown_fates: letters } : {};
 }
 
-export async function requirePreview(pool: Pool, id: string) {
-  const found = await onDestination(() => findPreview(pool, id));
+export async function requirePreview(pool: Pool, scope: Scope, id: string) {
+  const found = await onDestination(() => findPreview(pool, scope, id));
   if (found) return found;
   const message = 'This preview does not exist, or is more than a day old. Nothing was changed. Repeat the dry run.';
   throw new ApiError(409, 'PREVIEW_UNKNOWN', message);
 }
 
 async function readFilter(
-  asked: LetterFilter,
+  asked: Omit<LetterFilter, 'queue_patterns'>,
   { act, again }: Pick<Command, 'act' | 'again'>,
   reader: Reader,
 ): Promise<{ selection: Selection; leftOut: LeftOut }> {
@@ -89,11 +91,12 @@ async function readFilter(
   delete filter.state;
   if (again && (filter.cause_key ?? filter.reason))
     throw invalidRequest('Letters that were sent back have no cause or reason. Select them by kind, title or time.');
-  if ((asked.q ?? asked.where) === undefined) return { selection: { filter }, leftOut: {} };
+  const { scope } = reader.access;
+  if ((asked.q ?? asked.where) === undefined) return { selection: { scope, filter }, leftOut: {} };
   if (again)
     throw invalidRequest('Letters that were sent back cannot be searched. Select them by kind, title or time.');
   const { selection, counts } = await selectLetters({ ...asked, state: TAKES[act] }, reader);
-  return { selection: { ...selection, filter }, leftOut: counts };
+  return { selection: { ...selection, scope, filter }, leftOut: counts };
 }
 
 /** Explains why a command has found no letters. */
@@ -119,7 +122,7 @@ export async function nothingSelected(
     );
   if (selection.filter || !selection.messageIds)
     return refusal(`No letter in state ${TAKES[act]} matches the filter.${ofUnread} Change the filter.`);
-  const states = [...new Set((await readStates(pool, selection.messageIds)).values())];
+  const states = [...new Set((await readStates(pool, selection.scope, selection.messageIds)).values())];
   if (states.length === 0)
     return new ApiError(
       404,

@@ -24,7 +24,14 @@ async function setUp() {
 }
 async function order(desk: DeskWithLetters, more: Partial<Command> = {}): Promise<Operation> {
   const all: Command = {
-    ...{ act: 'redrive', selection: { filter: {} }, actor: 'ada', comment: null, rate: null, maxDeadShare: null },
+    ...{
+      act: 'redrive',
+      selection: { scope: null, filter: {} },
+      actor: 'ada',
+      comment: null,
+      rate: null,
+      maxDeadShare: null,
+    },
     ...more,
   };
   const operation = await startOperation(desk.pool, all);
@@ -69,7 +76,7 @@ test('a redrive retries each letter that was dead at the start exactly once, and
   await desk.settle(ids.slice(0, 1_000), 'stored');
   await desk.settle(ids.slice(1_000), 'dead');
   await until(desk, redrive, { stored: 1_000, deadAgain: 200, underWay: 0 });
-  const again = await order(desk, { selection: { messageIds: ids.slice(1_100, 1_200) } });
+  const again = await order(desk, { selection: { scope: null, messageIds: ids.slice(1_100, 1_200) } });
   await until(desk, again, { state: 'done', taken: 100 });
   await until(desk, redrive, { stored: 1_000, deadAgain: 200 });
   expect(new Set((await desk.takeTickets()).map(({ id, cycle }) => `${id} ${cycle}`))).toEqual(
@@ -216,7 +223,7 @@ test('operations that are slow or wait for outcomes do not block others', async 
   const groups: string[][] = [];
   for (let n = 0; n < 17; n += 1) groups.push(await desk.addLetters(200));
   const [last = [], ...others] = groups;
-  const selected = (messageIds: string[]) => ({ selection: { messageIds } });
+  const selected = (messageIds: string[]) => ({ selection: { scope: null, messageIds } });
   const canaries: Operation[] = [];
   for (const ids of others.slice(0, 8)) canaries.push(await order(desk, { ...selected(ids), maxDeadShare: 0 }));
   desk.start();
@@ -357,7 +364,9 @@ test('after a rebuild, dlq_queue has each current dead letter once', async () =>
   desk.start();
   const rebuild = { act: 'rebuild' } as const;
   await until(desk, await order(desk, rebuild), { state: 'done', taken: 1_500 });
-  await until(desk, await order(desk, { selection: { messageIds: ids.slice(0, 500) } }), { state: 'done' });
+  await until(desk, await order(desk, { selection: { scope: null, messageIds: ids.slice(0, 500) } }), {
+    state: 'done',
+  });
   expect(await messagesIn(desk.vhost.url, 'dlq_queue')).toBe(1_500);
   await until(desk, await order(desk, rebuild), { state: 'done', taken: 1_000 });
   expect(await desk.takeDeadLetters()).toEqual(ids.slice(500));

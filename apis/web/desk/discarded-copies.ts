@@ -24,6 +24,6 @@ export const noticesOfCopies: NonNullable<WebPart['noticesOfQueues']> = async (k
       `We have discarded ${counted(letters, 'rejection')} of queue ${queue}, because Symfony Messenger also rejects what ` +
       'it retries. Some may be final failures, so we keep them until you restore them, and then redrive or discard them. To see them, run: ' +
       `order-ingestion dead-letters list --discarded --queue ${shellWord(queue)}`;
-    return { is: 'note', text };
+    return { is: 'note', text, queue };
   });
 };

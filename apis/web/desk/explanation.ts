@@ -3,11 +3,13 @@ import Type, { type Static } from 'typebox';
 import { writeWhere } from '../../../messages/fields/where.ts';
 import { invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { abortedOnClose, withinTime } from '../requests.ts';
+import { FOR_TEAMS } from '../access/guard.ts';
+import { withinTime } from '../requests.ts';
 import { named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { type CountedGroup, explainLetters, MAX_COUNTED, SAMPLE } from '../../../desk/explain/letters.ts';
-import { filterFields, readLetterFilter } from '../dead-letters/filter.ts';
+import { filterFields, readLetterFilter, withQueueNames } from '../dead-letters/filter.ts';
+import { readerOf } from '../dead-letters/reader.ts';
 
 const number = (count: number): string => count.toLocaleString('en-US');
 
@@ -46,13 +48,13 @@ export const Explanation = named('Explanation', {
 });
 export type Explanation = Static<typeof Explanation>;
 
-const { kind, kinds: ofKinds, queue, queues, cause_key, source, died_from, died_before } = filterFields;
+const { kind, kinds: ofKinds, queue, queues, queue_patterns, cause_key, source, died_from, died_before } = filterFields;
 const schema = {
   tags: ['desk'],
   summary: 'Say what the dead letters of a queue or a cause have in common',
   description: `It requires the login of a viewer, and \`queue\` or \`cause_key\`. The groups come from a sample of about ${number(SAMPLE.dead)} letters.`,
   querystring: strict('ExplanationQuery', {
-    ...{ queue, queues, cause_key, kind, kinds: ofKinds, source, died_from, died_before },
+    ...{ queue, queues, queue_patterns, cause_key, kind, kinds: ofKinds, source, died_from, died_before },
     exact: Type.Optional(
       Type.Boolean({
         description: `Counts all dead jobs even if there are more than ${number(MAX_COUNTED)}, which takes longer. The letters of other programs are always counted.`,
@@ -75,27 +77,25 @@ const shownGroup = ({ where, letters, recovered }: CountedGroup) => ({
 /** `GET /v0/dead-letters/explanation`. */
 export function registerExplanation(app: HttpServer, { kinds, deskPool: pool, guard }: Services): void {
   const inTurn = pLimit(AT_ONCE);
-  const options = { onRequest: guard.requireRole('viewer'), schema };
-  app.get(
-    '/v0/dead-letters/explanation',
-    options,
-    async ({ query: { exact = false, ...asked } }, reply): Promise<Explanation> => {
-      const filter = readLetterFilter({ ...asked, state: 'dead' }, kinds);
-      if (!filter || (filter.queue ?? filter.queues ?? filter.cause_key) === undefined)
-        throw invalidRequest('Name the queue or the cause_key whose letters you want explained.');
-      const found = await withinTime(LIMIT, abortedOnClose(reply), (signal) =>
-        inTurn(() => explainLetters({ filter }, exact, { pool, kinds, signal })),
-      );
-      return {
-        ...{ letters: found.letters, recovered: found.recovered, unexplained: found.unexplained, unread: found.unread },
-        first_died_at: found.firstDiedAt?.toISOString() ?? null,
-        last_died_at: found.lastDiedAt?.toISOString() ?? null,
-        groups: found.groups.map(shownGroup),
-        frequent: found.frequent.map(shownGroup),
-        failed_in_row: found.isInRow,
-        unknown_fates: found.unknownFates,
-        estimated: found.isEstimate,
-      };
-    },
-  );
+  const options = { onRequest: guard.requireRole('viewer'), config: FOR_TEAMS, schema };
+  app.get('/v0/dead-letters/explanation', options, async (request, reply): Promise<Explanation> => {
+    const reader = await readerOf({ pool, kinds, guard }, request, reply);
+    const { exact = false, ...asked } = await withQueueNames(request.query, reader);
+    const filter = readLetterFilter({ ...asked, state: 'dead' }, kinds);
+    if (!filter || (filter.queue ?? filter.queues ?? filter.cause_key) === undefined)
+      throw invalidRequest('Name the queue or the cause_key whose letters you want explained.');
+    const found = await withinTime(LIMIT, reader.signal, (signal) =>
+      inTurn(() => explainLetters({ scope: reader.access.scope, filter }, exact, { pool, kinds, signal })),
+    );
+    return {
+      ...{ letters: found.letters, recovered: found.recovered, unexplained: found.unexplained, unread: found.unread },
+      first_died_at: found.firstDiedAt?.toISOString() ?? null,
+      last_died_at: found.lastDiedAt?.toISOString() ?? null,
+      groups: found.groups.map(shownGroup),
+      frequent: found.frequent.map(shownGroup),
+      failed_in_row: found.isInRow,
+      unknown_fates: found.unknownFates,
+      estimated: found.isEstimate,
+    };
+  });
 }

@@ -1,4 +1,5 @@
 // Shows the outcomes of retries and redrives in the live feed. A send has no attempt record, so we poll the table of sends.
+import { EVERYTHING, type Scope } from '../../../db/destination/dead-letters/scope.ts';
 import { type EndedSend, readEndedSends } from '../../../desk/store/history.ts';
 import type { AttemptRecord } from '../../../messages/attempt-record.ts';
 import type { Task } from '../../../runtime/tasks.ts';
@@ -9,8 +10,18 @@ import { maxDeliveriesOf } from './history.ts';
 /** If more sends than this have ended since the last poll, the feed gets a sample. */
 const SENDS_AT_ONCE = 200;
 
-export function sendsInFeedTask(context: FeedContext): Task {
+/** Each call of the returned function resolves with the number of sends that have ended since the last one, and with a sample of them. */
+export function createSendsReader(context: FeedContext) {
   let since: string | undefined;
+  return async (scope: Scope): Promise<{ records: AttemptRecord[]; count: number }> => {
+    const { until, count, latest } = await readEndedSends(context.pool, scope, since, SENDS_AT_ONCE);
+    since = until;
+    return { records: latest.map((send) => recordOf(send, context)), count };
+  };
+}
+
+export function sendsInFeedTask(context: FeedContext): Task {
+  const readSends = createSendsReader(context);
   return {
     name: 'sends in the feed',
     interval: 1_000,
@@ -18,9 +29,7 @@ export function sendsInFeedTask(context: FeedContext): Task {
     maxBackoff: 5_000,
     isIdle: context.isIdle,
     async runOnce() {
-      const { until, count, latest } = await readEndedSends(context.pool, since, SENDS_AT_ONCE);
-      since = until;
-      const records = latest.map((send) => recordOf(send, context));
+      const { records, count } = await readSends(EVERYTHING);
       if (records.length > 0) showAttempts(records, context, count);
     },
   };

@@ -3,6 +3,8 @@ import Type, { type Static } from 'typebox';
 import type { Outlook } from '../../../desk/edit/checker.ts';
 import { maskOrOutline } from '../../../desk/fields/mask.ts';
 import type { StoredLetter } from '../../../desk/letter.ts';
+import { hintAt, NOT_OF_TEAM } from '../../../desk/send/target.ts';
+import type { Access } from '../../../desk/teams/access.ts';
 import type { AnyKind } from '../../../messages/message-kind.ts';
 import { shownName } from '../../../messages/virtual-hosts.ts';
 import { describeHazard } from '../../../rabbitmq/hazards/hazard.ts';
@@ -33,13 +35,18 @@ export const Forecast = Type.Partial(
 export type Forecast = Static<typeof Forecast>;
 
 /** Turns the result of a check into what an operator may see. */
-export function forecastOf(kind: AnyKind, letter: StoredLetter, outlook: Outlook): Forecast {
+export function forecastOf(kind: AnyKind, letter: StoredLetter, outlook: Outlook, { has }: Access): Forecast {
   const mask = maskOrOutline(kind, letter);
+  const isOwn = (queue: string) => has(shownName(queue, kind));
   if ('refusal' in outlook) {
+    const { candidates: all = [] } = outlook;
+    const own = all.filter(isOwn);
+    const refusal = outlook.refusal.replace(hintAt(all), () => hintAt(own));
     // A name with a hidden value must not be shown, and would be useless with a mask.
-    const candidates = outlook.candidates?.filter((queue) => mask(queue) === queue) ?? [];
-    return { refusal: mask(outlook.refusal), ...(candidates.length > 0 && { candidates }) };
+    const candidates = own.filter((queue) => mask(queue) === queue);
+    return { refusal: mask(refusal), ...(candidates.length > 0 && { candidates }) };
   }
+  if (!isOwn(outlook.queue)) return { refusal: NOT_OF_TEAM };
   const hazards = outlook.hazards.map((one) => ({
     verdict: one.verdict === 'wait' ? one.verdict : ('go on' as const),
     text: mask(describeHazard(one)),

@@ -1,6 +1,7 @@
 // Refuses a condition on a field that no letter has. A misspelled one would select nothing, or with `!=` and `:missing` everything.
 import distance from 'leven';
 import { scanDeadJobs } from '../../../db/destination/dead-letters/scan.ts';
+import { EVERYTHING } from '../../../db/destination/dead-letters/scope.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import { sampleAny, type SampledLetter, sampleNewest, withFields } from '../../../desk/explain/samples.ts';
 import { type CurrentFields, readCurrentFields, type SearchContext } from '../../../desk/search/current.ts';
@@ -70,7 +71,7 @@ function createNames(wanted: readonly string[]) {
 }
 type Names = ReturnType<typeof createNames>;
 
-/** Looks among the selected letters first, and then among all others. Resolves with the first field that none of them has. */
+/** Looks among the selected letters first, and then among all others in its scope. Resolves with the first field that none of them has. */
 async function findUnknown(current: CurrentFields, selection: Selection, names: Names): Promise<string | undefined> {
   const { pool, kinds, signal } = current;
   async function learnFrom(sample: readonly SampledLetter[]): Promise<void> {
@@ -82,10 +83,10 @@ async function findUnknown(current: CurrentFields, selection: Selection, names: 
   await learnFrom(await sampleNewest(pool, selection, NEWEST));
   // Without a selected letter, there is nothing to suggest from. So we then read all jobs, and not only those that may have the field.
   const isSuggesting = names.seen.size === 0;
-  if (isSuggesting) await learnFrom(await sampleAny(pool, OTHERS));
+  if (isSuggesting) await learnFrom(await sampleAny(pool, selection.scope, OTHERS));
   for (const field of names.unseen) {
-    if (await isShownByAnyLetter(current, field)) names.unseen.delete(field);
-    else
+    if (await isShownByAnyLetter(current, selection.scope, field)) names.unseen.delete(field);
+    else if (selection.scope === EVERYTHING)
       for await (const scanned of scanDeadJobs(pool, isSuggesting ? [] : wordsOf(field))) {
         signal.throwIfAborted();
         if (scanned?.[1]) names.learn(fieldsIn(viewOf(kinds, scanned[0], scanned[1], parseJson)));

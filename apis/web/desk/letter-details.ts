@@ -4,6 +4,7 @@ import { documentOf } from '../../../desk/fields/document.ts';
 import { maskOrOutline, showingOf } from '../../../desk/fields/mask.ts';
 import type { StoredLetter } from '../../../desk/letter.ts';
 import { readLetter } from '../../../desk/store/letters.ts';
+import type { Access } from '../../../desk/teams/access.ts';
 import { inTime } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { Services } from '../services.ts';
@@ -19,16 +20,24 @@ const FORECAST_TIMEOUT = 2_000;
 export function createLetterReader({ kinds, pool, env }: Pick<Services, 'kinds' | 'pool' | 'env'>) {
   const checkerOf = checkersIn(kinds, env);
 
-  async function readForecast(row: LetterDetails, letter: StoredLetter): Promise<{ redrive?: Forecast }> {
+  async function readForecast(
+    row: LetterDetails,
+    letter: StoredLetter,
+    access: Access,
+  ): Promise<{ redrive?: Forecast }> {
     const kind = kinds.get(row.kind);
     const checker = row.state === 'dead' && (await checkerOf(row.kind));
     if (!kind || !checker) return {};
     const checking = checker.check(letter, { isBrief: true });
     const outlook = await inTime(checking, responseTimeout(FORECAST_TIMEOUT)).catch(() => undefined);
-    return outlook ? { redrive: forecastOf(kind, letter, outlook) } : {};
+    return outlook ? { redrive: forecastOf(kind, letter, outlook, access) } : {};
   }
 
-  return async <Shown extends object>(row: LetterDetails, shown: { history: Shown[]; died_at: string | null }) => {
+  return async <Shown extends object>(
+    row: LetterDetails,
+    shown: { history: Shown[]; died_at: string | null },
+    access: Access,
+  ) => {
     const kind = showingOf(kinds, row.kind);
     const letter = await readLetter(pool, row.messageId);
     const mask = maskOrOutline(kind, letter);
@@ -44,7 +53,7 @@ export function createLetterReader({ kinds, pool, env }: Pick<Services, 'kinds' 
       history,
       ...shownDocument(documentOf(kind, letter, row.source)),
       ...shownContent(kind, letter, death),
-      ...(await readForecast(row, letter)),
+      ...(await readForecast(row, letter, access)),
     };
   };
 }

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
+import { NOTE_PLACES } from '../../../db/destination/dead-letters/letters-sql.ts';
 import { saveOrigin, saveVirtualHost } from '../../../desk/store/origins.ts';
 import { insertContent } from '../../../desk/store/rows.fixture.ts';
 import { createCountingPool } from '../../../db/destination/pool.ts';
@@ -67,6 +68,7 @@ export function useQueueLetters() {
                 select died, 'attempts_exhausted', 'transient', 'error in ' || $2, md5($4::text)::uuid where $3 = 'dead') death on true`,
       [kind, queue, state, cause, [...bodies.keys()], secondsAgo],
     );
+    await pool.query(NOTE_PLACES, [[...bodies.keys()]]);
   }
   return { pool: () => pool, addLetters };
 }

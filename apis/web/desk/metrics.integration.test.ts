@@ -1,20 +1,24 @@
 import { Registry } from 'prom-client';
 import { expect, test } from 'vitest';
+import { createOwnershipReader } from '../../../desk/teams/ownership.ts';
+import { configureTeams, NO_TEAMS } from '../../../messages/teams.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
+import { openGuard } from '../dead-letters/letters.fixture.ts';
 import { kinds, logger, useQueueLetters } from './letters.fixture.ts';
 import { exportQueues, nextSeries } from './metrics.ts';
 
 const { pool, addLetters } = useQueueLetters();
 
-/** Returns a function that scrapes the gauges. It maps `vhost queue` to the dead letters, the retrying ones, and the age in whole hours. */
-function startScraping() {
+/** Returns a function that scrapes the gauges. It maps `vhost queue team` to the dead letters, the retrying ones, and the age in whole hours. */
+function startScraping(teams = NO_TEAMS) {
   const registry = new Registry();
-  exportQueues({ registry, kinds, deskPool: pool(), logger });
+  const guard = { ...openGuard, readOwnership: createOwnershipReader(pool(), kinds, teams) };
+  exportQueues({ registry, kinds, deskPool: pool(), logger, guard });
   return async () => {
     const found: Record<string, number[]> = {};
     for (const { name, values } of await registry.getMetricsAsJSON())
       for (const { labels, value } of values)
-        (found[`${labels.vhost} ${labels.queue}`] ??= []).push(
+        (found[`${labels.vhost} ${labels.queue} ${labels.team}`.trim()] ??= []).push(
           name.endsWith('seconds') ? Math.floor(value / 3_600) : value,
         );
     return found;
@@ -35,6 +39,19 @@ test('queues of the same name are counted by virtual host, under the names that 
   });
 });
 
+test('a queue has a series for each team that owns it, or one without a team', async () => {
+  await addLetters('billing');
+  await addLetters('billing@staging', { count: 2 });
+  await addLetters('mail', { count: 3 });
+  const teams = configureTeams({ billing: { queues: ['billing'] }, qa: { queues: ['*@staging'] } });
+  expect(await startScraping(teams)()).toEqual({
+    '/ billing billing': [1, 0, 0],
+    'staging billing billing': [2, 0, 0],
+    'staging billing qa': [2, 0, 0],
+    '/ mail': [3, 0, 0],
+  });
+});
+
 test('a queue whose letters were all discarded reads 0', async () => {
   const scrape = startScraping();
   await addLetters('billing', { secondsAgo: 7_300 });
@@ -51,7 +68,7 @@ test("an operator's redrive does not count as a retry", async () => {
 });
 
 const seriesOf = (queue: string, dead: number) => ({
-  labels: { vhost: '/', queue },
+  labels: { vhost: '/', queue, team: '' },
   dead,
   retrying: 0,
   firstDiedAt: 0,

@@ -2,23 +2,23 @@
 // the queue lengths on which teams had their alerts.
 import type { Registry } from 'prom-client';
 import { countLettersByQueue } from '../../../desk/store/queue-counts.ts';
+import { readQueueAddresses } from '../../../desk/teams/addresses.ts';
 import { namesOfForeign } from '../../../messages/message-kind.ts';
 import { shareReading } from '../../../runtime/abort.ts';
 import { createMeters } from '../../../runtime/meters.ts';
 import { logFailure } from '../../../runtime/programming-errors.ts';
 import { groupedBy } from '../by-kind.ts';
 import { onScrape } from '../metrics.ts';
-import { readQueueAddresses } from './addresses.ts';
 import type { Services } from '../services.ts';
 
 /** A queue's name comes from the headers of a letter, so publishers could add any number of series. */
 const MAX_QUEUES = 5_000;
-const OTHER_QUEUES = { vhost: '', queue: '(other)' };
+const OTHER_QUEUES = { vhost: '', queue: '(other)', team: '' };
 /** How long a queue without letters reads 0 before its series end, in milliseconds. Temporary queues would otherwise pile up. */
 const ZERO_FOR = 86_400_000;
 
 interface Series {
-  labels: { vhost: string; queue: string };
+  labels: Record<'vhost' | 'queue' | 'team', string>;
   dead: number;
   retrying: number;
   /** In epoch milliseconds, like `seenAt`. Infinity if no letter is dead. */
@@ -27,7 +27,7 @@ interface Series {
   seenAt: number;
 }
 
-const keyOf = ({ labels }: Series): string => JSON.stringify([labels.vhost, labels.queue]);
+const keyOf = ({ labels }: Series): string => JSON.stringify([labels.vhost, labels.queue, labels.team]);
 const sizeOf = ({ dead, retrying }: Series): number => dead + retrying;
 
 const add = (one: Series, other: Series): Series => ({
@@ -49,14 +49,16 @@ export function nextSeries(before: readonly Series[], found: readonly Series[], 
 }
 
 /** Registers the gauges, which refresh on a scrape. They keep their counts while the destination is unavailable, so no alert resolves. */
-export function exportQueues(services: Pick<Services, 'kinds' | 'deskPool' | 'logger'> & { registry: Registry }): void {
-  const { kinds, deskPool: pool, logger } = services;
+export function exportQueues(
+  services: Pick<Services, 'kinds' | 'deskPool' | 'logger' | 'guard'> & { registry: Registry },
+): void {
+  const { kinds, deskPool: pool, logger, guard } = services;
   const meters = createMeters(services.registry);
-  const gauge = (name: string, help: string) => meters.gauge(name, help, 'vhost', 'queue');
+  const gauge = (name: string, help: string) => meters.gauge(name, help, 'vhost', 'queue', 'team');
   const gauges = {
     dead: gauge(
       'storefront_queue_dead_letters',
-      'Letters that died in a queue of another program, and wait for an operator. Once a queue has no letters, it reads 0 for a day or until a restart.',
+      'Letters that died in a queue of another program, and wait for an operator. Once a queue has no letters, it reads 0 for a day or until a restart. A queue has a series for each team that owns it, or one with an empty team.',
     ),
     retrying: gauge(
       'storefront_queue_retrying_letters',
@@ -73,10 +75,15 @@ export function exportQueues(services: Pick<Services, 'kinds' | 'deskPool' | 'lo
     const { foreignKinds, addressOf } = await readQueueAddresses(pool, kinds);
     const counts = await countLettersByQueue(pool, foreignKinds);
     const now = Date.now();
-    const found = counts.map(({ queue, kind, dead, retrying, firstDiedAt }): Series => {
+    const { teamsOf } = await guard.readOwnership();
+    const found = counts.flatMap(({ queue, kind, dead, retrying, firstDiedAt }): Series[] => {
       const { name, virtualHost } = addressOf(queue, [kind]);
-      const labels = { vhost: virtualHost, queue: name };
-      return { labels, dead, retrying, firstDiedAt: firstDiedAt?.getTime() ?? Infinity, seenAt: now };
+      const teams = teamsOf(queue);
+      const values = { dead, retrying, firstDiedAt: firstDiedAt?.getTime() ?? Infinity, seenAt: now };
+      return (teams.length > 0 ? teams : ['']).map((team) => ({
+        labels: { vhost: virtualHost, queue: name, team },
+        ...values,
+      }));
     });
     series = nextSeries(series, found, now);
   }

@@ -1,6 +1,8 @@
 // A redrive with `to` sends the letters of other programs to a queue that an operator has chosen.
+import type { Access } from '../../../desk/teams/access.ts';
 import { Unavailable } from '../../../messages/failure.ts';
-import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
+import { type AnyKind, isForeign, type Kinds } from '../../../messages/message-kind.ts';
+import { nameInBroker, shownName } from '../../../messages/virtual-hosts.ts';
 import { listOf } from '../../../rabbitmq/hazards/hazard.ts';
 import { ApiError } from '../../http/errors.ts';
 import { checkersIn } from './checkers.ts';
@@ -8,22 +10,37 @@ import { checkersIn } from './checkers.ts';
 interface Context {
   kinds: Kinds;
   env?: NodeJS.ProcessEnv | undefined;
+  /** The queues on which the caller is an operator. */
+  access: Access;
 }
 
 const refused = (message: string) => new ApiError(400, 'QUEUE_REFUSED', message);
 
-/** Rejects with an `ApiError` unless all selected kinds can send their letters to this queue. */
+/** An operator may name a queue as we show it, or as its broker does. */
+export const shownTarget = (queue: string, kind: AnyKind | undefined): string =>
+  shownName(nameInBroker(queue, kind) ?? queue, kind);
+
+/** Throws an `ApiError` unless the caller is an operator of this queue. The error is the same whether or not the queue exists. */
+export function requireOwnTarget(shown: string, { has }: Access): void {
+  if (has(shown)) return;
+  const message = `You are not an operator of queue ${shown}, so you cannot send letters there. Ask a global operator.`;
+  throw new ApiError(403, 'ROLE_REFUSED', message);
+}
+
+/** Rejects with an `ApiError` unless all selected kinds can send their letters to this queue. Resolves with its shown names. */
 export async function requireTarget(
   queue: string,
   selected: readonly { kind: string }[],
-  { kinds, env }: Context,
-): Promise<void> {
+  { kinds, env, access }: Context,
+): Promise<string[]> {
   const names = selected.map(({ kind }) => kind);
   const own = names.filter((name) => !isForeign(kinds, name));
   if (own.length > 0)
     throw refused(
       `Only the letters of other programs can be sent to a queue, but the selection includes ${listOf(own)}. Narrow it by kind or by queue.`,
     );
+  const targets = names.map((name) => shownTarget(queue, kinds.get(name)));
+  for (const target of targets) requireOwnTarget(target, access);
   const checkerOf = checkersIn(kinds, env);
   for (const name of names) {
     const fault = await (await checkerOf(name))?.faultOfTarget(queue).catch((error: unknown) => {
@@ -35,4 +52,5 @@ export async function requireTarget(
     if (fault !== undefined)
       throw refused(`The letters${names.length > 1 ? ` of ${name}` : ''} cannot be sent there, because ${fault}.`);
   }
+  return targets;
 }

@@ -1,5 +1,6 @@
 import Type, { type Static } from 'typebox';
 import { readPreviewedIds, storeIds } from '../../../db/destination/dead-letters/previews.ts';
+import { EVERYTHING } from '../../../db/destination/dead-letters/scope.ts';
 import { eraseMessages, type FoundMessage, LATE_ATTEMPT_WINDOW } from '../../../db/destination/erasure/erase.ts';
 import { readProgress } from '../../../db/destination/erasure/pending.ts';
 import { findRunsOfKeyed } from '../../../db/destination/scheduler/keyed-schedules.ts';
@@ -160,7 +161,7 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
 }
 
 async function readPreviewed(pool: Services['pool'], id: string): Promise<Set<string>> {
-  await requirePreview(pool, id);
+  await requirePreview(pool, EVERYTHING, id);
   return onDestination(() => readPreviewedIds(pool, id));
 }
 

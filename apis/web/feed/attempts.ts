@@ -110,11 +110,16 @@ function emit({ content, properties }: ConsumeMessage, audience: Audience): void
   showAttempts(records, audience);
 }
 
-/** If the records are a sample of `count` attempts, each of them is counted several times. */
+/** Like `addAttempts`, for the main feed, whose attempts also count in the metrics. */
 export function showAttempts(records: readonly AttemptRecord[], audience: Audience, count = records.length): void {
-  const { feed, showsFailures, metrics } = audience;
   audience.onAttempts();
-  metrics.attempts.inc(count);
+  audience.metrics.attempts.inc(count);
+  addAttempts(records, audience, count);
+}
+
+/** If the records are a sample of `count` attempts, each of them is counted several times. */
+export function addAttempts(records: readonly AttemptRecord[], audience: Audience, count: number): void {
+  const { feed, showsFailures } = audience;
   for (const [index, given] of records.entries()) {
     const record = shownRecord(given, audience);
     const weight = Math.ceil((count - index) / records.length);

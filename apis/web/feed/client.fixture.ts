@@ -6,13 +6,16 @@ import type { Delta, ServerFrame, Snapshot } from './messages.ts';
 export async function openFeed(
   storefront: { url: string },
   hello: unknown = { type: 'hello' },
-  options: { origin?: string | undefined } = { origin: storefront.url },
+  options: { origin?: string | undefined; token?: string } = { origin: storefront.url },
 ) {
   const frames: ServerFrame[] = [];
   let closed: { code: number; reason: string } | undefined;
   let refused: number | undefined;
   const socket = new WebSocket(`${storefront.url.replace('http', 'ws')}/ws`, {
-    headers: options.origin === undefined ? {} : { origin: options.origin },
+    headers: {
+      ...(options.origin !== undefined && { origin: options.origin }),
+      ...(options.token !== undefined && { authorization: `Bearer ${options.token}` }),
+    },
   });
   socket.on('message', (data: Buffer) => frames.push(JSON.parse(data.toString()) as ServerFrame));
   socket.on('unexpected-response', (request, response) => {

@@ -71,6 +71,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
       if (known[name].state === connection) return;
       noted.connections = { ...known, [name]: { state: connection, since: iso(now) } };
     },
+    stateOf: (name: keyof Connections) => state.connections[name].state,
     totals(totals: Totals): void {
       noted.totals = totals;
     },

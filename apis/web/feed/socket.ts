@@ -1,4 +1,5 @@
 import websocket, { type WebSocket } from '@fastify/websocket';
+import type { FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import { Compile } from 'typebox/compile';
 import { fieldsOf } from '../../../messages/body.ts';
@@ -7,7 +8,7 @@ import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { Task } from '../../../runtime/tasks.ts';
 import { ApiError } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import type { Guard } from '../access/guard.ts';
+import { FOR_TEAMS, type Guard } from '../access/guard.ts';
 import type { WebMetrics } from '../metrics.ts';
 import type { Feed } from './feed.ts';
 import {
@@ -25,9 +26,20 @@ const Place = Type.Partial(Hello.properties.resume);
 
 export type FeedServices = { feed: Feed; clients: FeedClients; metrics: WebMetrics; maxClients: number };
 
-/** Serves the feed at `GET /ws` (see `messages.ts` for the protocol), and at `GET /ws/frames` for polling. If `guard` is given, requires the viewer role. */
-export async function registerFeedSocket(app: HttpServer, services: FeedServices, guard?: Guard): Promise<void> {
-  const { feed, clients, metrics, maxClients } = services;
+/** With this, the feed requires the viewer role. */
+export interface FeedLogin {
+  guard: Guard;
+  feedOfTeams: (teams: readonly string[]) => Feed;
+}
+
+/** Serves the feed at `GET /ws` (see `messages.ts` for the protocol), and at `GET /ws/frames` for polling. */
+export async function registerFeedSocket(app: HttpServer, services: FeedServices, login?: FeedLogin): Promise<void> {
+  const { clients, metrics, maxClients } = services;
+  const guard = login?.guard;
+  function teamFeedOf(request: FastifyRequest): Feed | undefined {
+    const teams = guard?.teamsIn(request);
+    return teams && login?.feedOfTeams(teams);
+  }
   await app.register(websocket, {
     // Compressing every frame for every client costs more than it saves.
     options: { maxPayload: LARGEST_CLIENT_FRAME, perMessageDeflate: false },
@@ -40,7 +52,7 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
     done();
   });
   const admission = {
-    ...(guard && { onRequest: guard.requireRole('viewer') }),
+    ...(guard && { onRequest: guard.requireRole('viewer'), config: FOR_TEAMS }),
     preValidation: (_request: unknown, _reply: unknown, done: (error?: ApiError) => void) => {
       const isFull = clients.count() >= maxClients;
       if (isFull) metrics.refused.inc({ why: 'too_many' });
@@ -49,10 +61,10 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
     },
   };
   // Our pages poll this if no WebSocket gets through. It answers like a hello, with the frames in an array.
-  app.get('/ws/frames', { ...admission, schema: { hide: true, querystring: Place } }, ({ query }, reply) => {
-    const { copy_id, seq } = query;
+  app.get('/ws/frames', { ...admission, schema: { hide: true, querystring: Place } }, (request, reply) => {
+    const { copy_id, seq } = request.query;
     const resume = copy_id !== undefined && seq !== undefined && { resume: { copy_id, seq } };
-    const { frames } = feed.answer({ type: 'hello', ...resume });
+    const { frames } = (teamFeedOf(request) ?? services.feed).answer({ type: 'hello', ...resume });
     void reply
       .type('application/json')
       .header('cache-control', 'no-store')
@@ -72,7 +84,7 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
       );
     },
     wsHandler: (socket, request) => {
-      serve(socket, services);
+      serve(socket, services, teamFeedOf(request));
       if (guard) closeUnless(socket, () => guard.isStillViewer(request));
     },
   });
@@ -82,7 +94,7 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
   });
 }
 
-/** Closes the socket on logout, expiry or revocation. If the check itself fails, the socket stays open so the page can report the outage. */
+/** Closes the socket on logout, expiry, revocation or a change of teams. If the check itself fails, the socket stays open so the page can report the outage. */
 function closeUnless(socket: WebSocket, isAllowed: () => Promise<boolean>): void {
   const check = async () => {
     if (!(await isAllowed().catch(() => true))) socket.close(CLOSE_CODES.login_ended, 'the login has ended');
@@ -91,7 +103,7 @@ function closeUnless(socket: WebSocket, isAllowed: () => Promise<boolean>): void
   socket.on('close', () => clearInterval(timer));
 }
 
-function serve(socket: WebSocket, { feed, clients, metrics }: FeedServices): void {
+function serve(socket: WebSocket, { feed, clients, metrics }: FeedServices, teamFeed: Feed | undefined): void {
   clients.connect(socket);
   let wasAnswered = false;
   const timer = setTimeout(
@@ -116,9 +128,9 @@ function serve(socket: WebSocket, { feed, clients, metrics }: FeedServices): voi
     }
     wasAnswered = true;
     clearTimeout(timer);
-    const { kind, frames } = feed.answer(hello);
+    const { kind, frames } = (teamFeed ?? feed).answer(hello);
     metrics.answers.inc({ kind });
-    clients.answer(socket, frames);
+    clients.answer(socket, frames, teamFeed);
   });
 }
 
@@ -142,7 +154,8 @@ export type ClientSocket = Pick<
 /** Tracks connected clients. A client receives broadcasts once its hello has been answered. */
 export function createFeedClients(options: { metrics: WebMetrics; logger: Logger; maxUnread?: number }) {
   const { metrics, logger, maxUnread = MAX_UNREAD_BYTES } = options;
-  const answered = new Set<ClientSocket>();
+  /** Maps each client to the feed of its teams, or to undefined if it follows the main feed. */
+  const answered = new Map<ClientSocket, Feed | undefined>();
   /** Clients that have answered the last ping. */
   const alive = new WeakSet<ClientSocket>();
   const connected = new Set<ClientSocket>();
@@ -179,18 +192,19 @@ export function createFeedClients(options: { metrics: WebMetrics; logger: Logger
       metrics.clients.set(connected.size);
     },
     /** Sends the initial frames and subscribes the client to broadcasts. */
-    answer(socket: ClientSocket, frames: readonly Buffer[]): void {
+    answer(socket: ClientSocket, frames: readonly Buffer[], teamFeed?: Feed): void {
       for (const bytes of frames) send(socket, bytes);
-      if (connected.has(socket)) answered.add(socket);
+      if (connected.has(socket)) answered.set(socket, teamFeed);
     },
     sawPong(socket: ClientSocket): void {
       alive.add(socket);
     },
     disconnect,
-    broadcast(bytes: Buffer): void {
+    broadcast(bytes: Buffer, teamFeed?: Feed): void {
       metrics.frames.inc();
-      for (const socket of answered) send(socket, bytes);
+      for (const [socket, followed] of answered) if (followed === teamFeed) send(socket, bytes);
     },
+    isFollowed: (teamFeed: Feed): boolean => [...answered.values()].includes(teamFeed),
     /** Pings every client, and disconnects those that did not answer the previous ping. */
     ping(): void {
       for (const socket of connected) {
@@ -204,7 +218,7 @@ export function createFeedClients(options: { metrics: WebMetrics; logger: Logger
     },
   };
 }
-type FeedClients = ReturnType<typeof createFeedClients>;
+export type FeedClients = ReturnType<typeof createFeedClients>;
 
 /** Errors need no handling here, because a broken socket also emits a close event. */
 const ignoreBrokenSocket = () => undefined;

@@ -13,8 +13,10 @@ import { inTime } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { FOR_TEAMS } from '../access/guard.ts';
 import type { Services } from '../services.ts';
 import { readLetterHistory } from '../desk/history.ts';
+import { requireOwnLetter } from '../desk/own-letter.ts';
 import { Sends } from '../desk/sends.ts';
 import { sourceOf } from '../feed/attempts.ts';
 import { onDestination } from '../requests.ts';
@@ -100,7 +102,13 @@ export function registerMessageDetails(
 ): void {
   const { kinds, pool, attemptLog, attemptLogTtl: ttl, maxAttempts, logger, guard } = services;
 
+  function notFound(messageId: string): ApiError {
+    const why = `There is no message ${messageId}, or its first attempt has not ended yet. Check the ID, or try again later.${retentionHint(kinds)}`;
+    return new ApiError(404, 'MESSAGE_UNKNOWN', why);
+  }
+
   const read = async (request: FastifyRequest<{ Params: { message_id: string } }>, reply: FastifyReply) => {
+    await requireOwnLetter(services, request, notFound);
     const messageId = request.params.message_id.toLowerCase();
     // The view comes first, so that a job that has ended never lacks its result.
     const [found] = await onDestination(() => readFound(pool, [messageId]));
@@ -121,10 +129,7 @@ export function registerMessageDetails(
       for (const addition of additions) Object.assign(details, await onDestination(() => addition.read(known, pool)));
       return { known, details };
     }
-    if (records !== undefined) {
-      const why = `There is no message ${messageId}, or its first attempt has not ended yet. Check the ID, or try again later.${retentionHint(kinds)}`;
-      throw new ApiError(404, 'MESSAGE_UNKNOWN', why);
-    }
+    if (records !== undefined) throw notFound(messageId);
     const why = 'The destination has no such message, and the attempt log does not respond. Try again later.';
     throw new ApiError(503, 'ATTEMPT_LOG_UNAVAILABLE', why);
   };
@@ -152,7 +157,7 @@ export function registerMessageDetails(
     const document = !message.body() && (await readDocument(pool, kinds, message));
     return (document ? shownDocument(document) : await readContent(sizedOf(message))).received;
   }
-  app.get('/v0/messages/:message_id', { schema }, async (request, reply) => {
+  app.get('/v0/messages/:message_id', { config: FOR_TEAMS, schema }, async (request, reply) => {
     const { received, content } = request.query;
     if (received || content) await guard.requireRole('viewer').call(app, request, reply);
     const { known, details } = await read(request, reply);

@@ -1,5 +1,6 @@
 // Delivers the notifications that are queued for a channel.
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
+import { EVERYTHING } from '../../../db/destination/dead-letters/scope.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import { readVirtualHostNames } from '../../../desk/store/origins.ts';
 import {
@@ -145,8 +146,10 @@ async function readDetails(
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
     const names = problem.kinds.flatMap((name) => namesFor(name, kinds));
     const example = causeKey === null ? undefined : await findExample(pool, causeKey, names, queues);
-    const filter = { state: 'dead', cause_key: causeKey ?? '', kinds: names, queues } as const;
-    const common = example?.death ? await findCommonFields({ filter }, { pool, kinds, logger }) : undefined;
+    const filter = { state: 'dead', cause_key: causeKey ?? '', kinds: names } as const;
+    const common = example?.death
+      ? await findCommonFields({ scope: queues ?? EVERYTHING, filter }, { pool, kinds, logger })
+      : undefined;
     return [problem.key, { example, common }] as const;
   });
   return new Map(await Promise.all(examples));

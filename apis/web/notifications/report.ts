@@ -56,7 +56,15 @@ interface ReportContext {
 const LONGEST = 500;
 const MAX_QUEUES = 20;
 /** These problems name a queue in which letters died. The others name a dead-letter queue, which has no page. */
-const HAVE_QUEUE_PAGE = ['service_failing', 'retries_waiting', 'retries_endless', 'fate_unknown', 'never_died'];
+const HAVE_QUEUE_PAGE = [
+  'service_failing',
+  'retries_waiting',
+  'retries_endless',
+  'retries_paused',
+  'retries_stopped',
+  'fate_unknown',
+  'never_died',
+];
 
 const number = (count: number): string => count.toLocaleString('en-US');
 export const shorten = (text: string, longest = LONGEST): string =>
@@ -200,7 +208,8 @@ function factsOf(
     text ? [{ label, text: shorten(text), isForeign }] : [];
   if (problem.type === 'lane_held') return fact('It waits for', detail);
   if (problem.type === 'failing' && detail) return fact('Latest error', detail);
-  if (problem.type === 'lane_paused') return fact('Paused by', detail);
+  if (problem.type === 'lane_paused' || problem.type === 'retries_paused') return fact('Paused by', detail);
+  if (problem.type === 'retries_stopped') return fact('Stopped by', detail);
   if (['not_ready', 'source_unavailable', 'broker_mismatch', 'config_mismatch'].includes(problem.type))
     return fact('Reason', detail);
   if (problem.kind && !isConfigured(problem.kind)) return fact('Kind', problem.kind);

@@ -1,9 +1,9 @@
 // Limits a channel to the queues and kinds that its options name.
 import { listQueuesWithLetters } from '../../../desk/store/queue-counts.ts';
+import { readQueueAddresses } from '../../../desk/teams/addresses.ts';
 import type { Database } from '../../../db/pool.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { matchesQueue, baseKindName } from '../../../messages/virtual-hosts.ts';
-import { readQueueAddresses } from '../desk/addresses.ts';
 import type { StoredProblem } from './select.ts';
 
 export interface Scope {

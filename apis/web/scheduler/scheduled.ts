@@ -1,3 +1,4 @@
+import type { FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import { readRunningJobs } from '../../../db/destination/scheduler/jobs.ts';
 import { cancelOrAbort, runNowForOperator } from '../../../db/destination/scheduler/later.ts';
@@ -10,6 +11,8 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { namesAsked } from '../by-kind.ts';
 import { onDestination, pageOf, writeCursor } from '../requests.ts';
 import { After, Limit, MessageParams, named, Next, nullable, strict, Time } from '../schemas.ts';
+import { FOR_TEAMS } from '../access/guard.ts';
+import { requireOwnLetter } from '../desk/own-letter.ts';
 import type { Services } from '../services.ts';
 import { GroupKey, keysFor, LISTED_FIELDS, readTimeCursor, shownListed } from './listed.ts';
 
@@ -169,11 +172,11 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
     maxAttemptsOf: (kind: string) => maxAttemptsOf(kinds, kind, maxAttempts),
   };
   const onRequest = guard.requireRole('operator');
-  app.post('/v0/messages/:message_id/cancel', { onRequest, schema: cancelSchema }, (request) =>
-    answer(request.params, (id) => cancelOrAbort(id, guard.actorOf(request).name, context)),
+  app.post('/v0/messages/:message_id/cancel', { onRequest, config: FOR_TEAMS, schema: cancelSchema }, (request) =>
+    answer(request, (id) => cancelOrAbort(id, guard.actorOf(request).name, context)),
   );
-  app.post('/v0/messages/:message_id/run', { onRequest, schema: runSchema }, (request) =>
-    answer(request.params, (id) => runNowForOperator(id, guard.actorOf(request).name, context, request.query.step)),
+  app.post('/v0/messages/:message_id/run', { onRequest, config: FOR_TEAMS, schema: runSchema }, (request) =>
+    answer(request, (id) => runNowForOperator(id, guard.actorOf(request).name, context, request.query.step)),
   );
   app.post('/v0/messages/retry', { onRequest, schema: retrySchema }, async (request) => {
     const { kind: name, rate } = request.body;
@@ -186,11 +189,17 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
   });
 
   type Result = Awaited<ReturnType<typeof cancelOrAbort | typeof runNowForOperator>>;
-  async function answer(params: { message_id: string }, change: (id: string) => Promise<Result>) {
-    const id = params.message_id.toLowerCase();
+  const notFound = (id: string) =>
+    new ApiError(404, 'MESSAGE_UNKNOWN', `There is no message ${id}. Check the ID.${retentionHint(kinds)}`);
+
+  async function answer(
+    request: FastifyRequest<{ Params: { message_id: string } }>,
+    change: (id: string) => Promise<Result>,
+  ) {
+    await requireOwnLetter(services, request, notFound, 'operator');
+    const id = request.params.message_id.toLowerCase();
     const result = await onDestination(() => change(id));
-    if (result === 'unknown')
-      throw new ApiError(404, 'MESSAGE_UNKNOWN', `There is no message ${id}. Check the ID.${retentionHint(kinds)}`);
+    if (result === 'unknown') throw notFound(id);
     if (result === 'table_row')
       throw new ApiError(
         409,

@@ -4,6 +4,7 @@ import { readFloods } from '../../../desk/store/floods.ts';
 import { countUnknownFates, type UnknownFates } from '../../../db/destination/dead-letters/fates.ts';
 import { readWaitingRedrives, type WaitingRedrive } from '../../../db/destination/dead-letters/operations.ts';
 import { learnVirtualHosts } from '../../../desk/store/origins.ts';
+import { readRetryControls, type RetryControl } from '../../../desk/store/retry-controls.ts';
 import { type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
 import { findOverdue } from '../../../db/destination/scheduler/keyed-schedules.ts';
 import { countDeclined, type DeclinedCount } from '../../../db/destination/steps/declined.ts';
@@ -39,6 +40,7 @@ export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifica
   /** The kinds that send dead letters back to other programs. */
   sendingBack?: readonly string[];
   waitingRedrives?: readonly WaitingRedrive[];
+  retryControls?: readonly RetryControl[];
   /** Undefined if the read failed, or if no kind sends letters back. */
   retries?: RetryFacts | undefined;
   /** Undefined if the read failed. */
@@ -183,6 +185,7 @@ export async function createHealth(
     const losses = await readLosses(pool);
     const sendingBack = namesOfForeign(kinds);
     const waitingRedrives = sendingBack.length > 0 ? await readWaitingRedrives(pool) : [];
+    const retryControls = sendingBack.length > 0 ? await readRetryControls(pool) : [];
     const retries = sendingBack.length > 0 ? await parts.retries() : undefined;
     const queueNotices = sendingBack.length > 0 ? await parts.queueNotices() : [];
     const floods = await parts.floods();
@@ -196,7 +199,7 @@ export async function createHealth(
     });
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     const ofSources = { tables, sources, answers, sourceErrors, verifications };
-    const ofLetters = { sendingBack, waitingRedrives, retries, queueNotices, floods, unknownFates };
+    const ofLetters = { sendingBack, waitingRedrives, retryControls, retries, queueNotices, floods, unknownFates };
     const ofParts = { scheduler, blockedWaits, declined, overdue, drift, balance, ...ofLetters };
     return { ...monitored, ...ofSources, ...ofParts, now: new Date(), losses, failures, kinds: shown, lanes };
   }

@@ -25,8 +25,10 @@ export const queueUnavailable = rule({
   severity: 'problem',
   section: 'balance',
   find: (facts) =>
-    queuesIn(facts).flatMap(({ name, state, hazards }) =>
-      state === 'readable' ? [] : { kinds: [], queue: name, state, ...detailOf(hazards, 'refuse') },
+    queuesIn(facts).flatMap(({ name, state, hazards, kind }) =>
+      state === 'readable'
+        ? []
+        : { kinds: kind === undefined ? [] : [kind], queue: name, state, ...detailOf(hazards, 'refuse') },
     ),
   summary: ({ queue, state }) => `Queue ${queue} is ${state}`,
   absence: (_, { balance }) => overIf(balance),
@@ -100,9 +102,13 @@ export const harmfulPolicy = rule({
 });
 
 /** The hazards that do not keep us from reading, and the queues that a pattern leaves alone. */
-export function notesOfQueues(facts: Facts): Note[] {
-  const hazards = queuesIn(facts).flatMap((queue) => queue.hazards?.filter(({ verdict }) => verdict === 'go on') ?? []);
-  const notices = (facts.queueNotices ?? []).flatMap((one) => (one.is === 'note' ? one.text : []));
+export function notesOfQueues(facts: Facts, isShown: (queue: string | undefined) => boolean = () => true): Note[] {
+  const hazards = queuesIn(facts)
+    .filter(({ name }) => isShown(name))
+    .flatMap((queue) => queue.hazards?.filter(({ verdict }) => verdict === 'go on') ?? []);
+  const notices = (facts.queueNotices ?? []).flatMap((one) =>
+    one.is === 'note' && isShown(one.queue) ? one.text : [],
+  );
   const since = facts.now.toISOString();
   return [...hazards.map(sentenceOf), ...notices].map((text) => ({ code: 'queue_hazard', text, since }));
 }

@@ -1,11 +1,17 @@
 // Groups problems by kind and table, for the home page and the `status` command.
+import { EVERYTHING } from '../../../db/destination/dead-letters/scope.ts';
 import { isOnlyForeign, namesOfForeign } from '../../../messages/message-kind.ts';
 import { inTime } from '../../../runtime/abort.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { FOR_TEAMS } from '../access/guard.ts';
+import { overviewOfQueues } from '../desk/overview.ts';
+import { chosenAccess, QueueQuery } from '../desk/queue-choice.ts';
+import type { QueueViewReader } from '../desk/queue-view.ts';
 import { onDestination } from '../requests.ts';
 import type { Services } from '../services.ts';
 import type { Facts } from './facts.ts';
 import { notesOfQueues } from './hazards.ts';
+import { judge } from './judge.ts';
 import { noteOf } from './old-snapshots.ts';
 import { findProblems, RULES } from './problems.ts';
 import type { Finding } from './rule.ts';
@@ -19,7 +25,9 @@ const schema = {
   tags: ['messages'],
   summary: 'Say whether anything is wrong, for each kind and each attached table',
   description:
-    'Null means that a value is unknown. The numbers are a few seconds old, or up to 30 seconds if the backlog is very large.',
+    'Null means that a value is unknown. The numbers are a few seconds old, or up to 30 seconds if the backlog is very large. ' +
+    'For a member of teams, or if you choose queues, it only has the problems that affect those queues.',
+  querystring: QueueQuery,
   response: { 200: Overview },
 };
 
@@ -27,6 +35,7 @@ export function registerOverview(
   app: HttpServer,
   { guard, monitor, kinds }: Services,
   readFacts: () => Promise<Facts>,
+  readView: QueueViewReader,
 ): void {
   // Requests whose commits hang can take all connections. The reason for that is more useful than our timeout.
   async function explain(cause: unknown): Promise<never> {
@@ -35,13 +44,24 @@ export function registerOverview(
   }
   const foreign = isOnlyForeign(kinds) ? ('only' as const) : namesOfForeign(kinds).length > 0 && ('some' as const);
   const read = () => onDestination(() => readFacts().catch(explain));
-  app.get('/v0/overview', { onRequest: guard.reading, schema }, async (request): Promise<Overview> => {
-    const facts = await read();
-    const { oldSnapshots = [] } = facts;
-    const showsNames = oldSnapshots.length > 0 && (await guard.isViewer(request));
-    const notes = [...oldSnapshots.map((one) => noteOf(one, showsNames)), ...notesOfQueues(facts)];
-    return { ...overviewOf(facts), ...(notes.length > 0 && { notes }), ...(foreign && { foreign }) };
-  });
+  app.get(
+    '/v0/overview',
+    { onRequest: guard.reading, config: FOR_TEAMS, schema },
+    async (request): Promise<Overview> => {
+      const facts = await read();
+      const access = await chosenAccess(guard, request, request.query);
+      if (access.scope !== EVERYTHING)
+        return overviewOfQueues(facts, await readView(access), {
+          kinds,
+          access,
+          ownership: await guard.readOwnership(),
+        });
+      const { oldSnapshots = [] } = facts;
+      const showsNames = oldSnapshots.length > 0 && (await guard.isViewer(request));
+      const notes = [...oldSnapshots.map((one) => noteOf(one, showsNames)), ...notesOfQueues(facts)];
+      return { ...overviewOf(facts), ...(notes.length > 0 && { notes }), ...(foreign && { foreign }) };
+    },
+  );
 }
 
 export function overviewOf(facts: Facts): Overview {
@@ -74,21 +94,4 @@ export function overviewOf(facts: Facts): Overview {
     one.table ? tables.some((table) => inTable(one, table)) : kinds.some(({ kind }) => inKind(one, kind));
   const { problems } = judge(all.filter((one) => !hasRow(one)));
   return { as_of: facts.now.toISOString(), verdict: judge(all).verdict, problems, kinds, tables };
-}
-
-function judge(found: readonly Finding[], notes: readonly Problem[] = []): Pick<Overview, 'verdict' | 'problems'> {
-  const distinct = [...new Map(found.map(problemOf).map((one) => [one.text, one])).values(), ...notes];
-  const problems = ['problem', 'warning', 'unknown'].flatMap((one) =>
-    distinct.filter(({ severity }) => severity === one),
-  );
-  return { verdict: problems[0]?.severity ?? 'ok', problems };
-}
-
-function problemOf(found: Finding): Problem {
-  const rule = RULES[found.type];
-  const { type: code, severity = rule.severity, count, since, detail } = found;
-  const text = rule.text?.(found) ?? `${rule.summary(found)}. ${detail ?? ''}`.trim();
-  const name = found.table ?? found.lane ?? found.queue ?? found.source ?? found.process ?? found.operation;
-  const section = found.message_id ? `message=${found.message_id}` : rule.section;
-  return { code, severity, text, name, count, since, detail, section } as Problem;
 }

@@ -253,6 +253,18 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     action: 'Start the service, or let it catch up. After a day, the messages become dead letters.',
     fields: ['`queue`', '`since`, and the [hazard](../rabbitmq/hazards.md) in `detail`'],
   },
+  retries_paused: {
+    topic: RABBITMQ,
+    meaning: 'An operator has paused the retries of a queue. Its letters wait without spending attempts.',
+    action: 'Run `retries resume --queue NAME`.',
+    fields: ['`queue`', '`since`, and the operator and the comment in `detail`'],
+  },
+  retries_stopped: {
+    topic: RABBITMQ,
+    meaning: 'An operator has stopped the retries of a queue, so each of its letters becomes a dead letter at once.',
+    action: 'Run `retries resume --queue NAME`, and redrive the dead letters.',
+    fields: ['`queue`', '`since`, and the operator and the comment in `detail`'],
+  },
   fate_unknown: {
     topic: RABBITMQ,
     meaning:

@@ -26,7 +26,7 @@ import {
   rule,
   STANDSTILL,
 } from './rule.ts';
-import { retriesEndless, retriesWaiting, serviceFailing } from './retries.ts';
+import { retriesControlled, retriesEndless, retriesWaiting, serviceFailing } from './retries.ts';
 import { scheduleOverdue } from './schedules.ts';
 import { stalled } from './stalled.ts';
 import { fateUnknown } from './unknown-fates.ts';
@@ -169,6 +169,8 @@ export const RULES: Record<ProblemType, Rule> = {
   service_failing: serviceFailing,
   retries_waiting: retriesWaiting,
   retries_endless: retriesEndless,
+  retries_paused: retriesControlled('paused'),
+  retries_stopped: retriesControlled('stopped'),
   unbalanced: rule({
     severity: 'problem',
     section: 'balance',

@@ -1,5 +1,7 @@
 // Problems with the automatic retries of other programs' messages. Each is about one queue, because a kind can serve many.
+import type { RetryControl } from '../../../desk/store/retry-controls.ts';
 import { counted } from '../../../runtime/progress.ts';
+import { shellWord } from '../../../runtime/shell.ts';
 import { overIf, rule, STANDSTILL } from './rule.ts';
 
 /** Fewer failures are more likely a few bad messages than an outage. */
@@ -48,3 +50,24 @@ export const retriesEndless = rule({
   over: ({ queue }) => `queue ${queue} no longer gets retries without a break`,
   causes: STANDSTILL,
 });
+
+export const retriesControlled = (state: RetryControl['state']) =>
+  rule({
+    severity: 'warning',
+    find: ({ retryControls = [] }) =>
+      retryControls
+        .filter((control) => control.state === state)
+        .map(({ queue, since, actor, comment }) => ({
+          kinds: [],
+          queue,
+          since: since.toISOString(),
+          detail: comment === null ? actor : `${actor} (${comment})`,
+        })),
+    summary: ({ queue }) => `The retries of queue ${queue} are ${state}`,
+    text: ({ queue, since, detail }) =>
+      `The retries of queue ${queue} were ${state} by ${detail} on ${since.slice(0, 16).replace('T', ' at ')} UTC. ` +
+      `To end that, run: order-ingestion retries resume --queue ${shellWord(queue)}`,
+    absence: () => 'over',
+    over: ({ queue }) => `the retries of queue ${queue} are no longer ${state}`,
+    many: [`The retries of # queues are ${state}`, `the retries of # queues are no longer ${state}`],
+  });

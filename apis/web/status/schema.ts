@@ -51,6 +51,8 @@ export const Problem = named('Problem', {
     'service_failing',
     'retries_waiting',
     'retries_endless',
+    'retries_paused',
+    'retries_stopped',
     'never_died',
     'fate_unknown',
   ]),
@@ -190,6 +192,9 @@ export const Overview = named('Overview', {
   problems: Type.Array(Problem, { description: 'The problems of the whole system. Kinds and tables list their own.' }),
   foreign: Type.Optional(
     Type.Enum(['some', 'only'], { description: "Set if kinds hold other programs' dead letters. See GET /v0/queues." }),
+  ),
+  some_queues: Type.Optional(
+    Type.Literal(true, { description: 'Set if it only covers some queues. It then has no kinds and no tables.' }),
   ),
   notes: Type.Optional(Type.Array(Note, { description: 'Findings that do not affect the verdict, if there are any.' })),
   kinds: Type.Array(KindOverview, { description: 'Sorted by name.' }),

@@ -6,16 +6,18 @@ export const TOKEN_ROLES = ['sender', 'viewer', 'operator'] as const;
 export interface ApiToken {
   name: string;
   role: (typeof TOKEN_ROLES)[number];
+  /** The role only applies to the queues of these teams. Null if the token is global. */
+  teams: string[] | null;
   state: 'valid' | 'expired' | 'revoked';
   createdAt: Date;
   expiresAt: Date;
   /** Accurate to a minute. */
   lastUsedAt: Date | null;
 }
-export type NewToken = Pick<ApiToken, 'name' | 'role' | 'expiresAt'>;
+export type NewToken = Pick<ApiToken, 'name' | 'role' | 'expiresAt'> & Partial<Pick<ApiToken, 'teams'>>;
 
 const SELECT = `
-  select name, role, created_at as "createdAt", expires_at as "expiresAt", last_used_at as "lastUsedAt",
+  select name, role, teams, created_at as "createdAt", expires_at as "expiresAt", last_used_at as "lastUsedAt",
          case when revoked_at is not null then 'revoked' when expires_at <= now() then 'expired' else 'valid' end as state
     from ingestion.api_tokens`;
 
@@ -42,13 +44,13 @@ export async function useToken(pool: Pool, hash: Buffer): Promise<ApiToken | und
 
 /** Returns false if a valid token already has this name (case-insensitive). An expired token's name can be reused. */
 export async function addToken(client: PoolClient, hash: Buffer, token: NewToken): Promise<boolean> {
-  const { name, role, expiresAt } = token;
+  const { name, role, expiresAt, teams } = token;
   await client.query(
     `update ingestion.api_tokens set revoked_at = now() where lower(name) = lower($1) and revoked_at is null and expires_at <= now()`,
     [name],
   );
-  const text = `insert into ingestion.api_tokens (hash, name, role, expires_at) values ($1, $2, $3, $4) on conflict do nothing`;
-  return hasRow(client, text, [hash, name, role, expiresAt]);
+  const text = `insert into ingestion.api_tokens (hash, name, role, expires_at, teams) values ($1, $2, $3, $4, $5) on conflict do nothing`;
+  return hasRow(client, text, [hash, name, role, expiresAt, teams]);
 }
 
 /** Revokes a token. Resolves with its name as stored, or undefined if it does not exist or is already revoked. */

@@ -1,3 +1,4 @@
+import type { Scope } from '../dead-letters/scope.ts';
 import { hasRow, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 
 type Client = Pool | PoolClient;
@@ -9,6 +10,8 @@ export type UserRole = (typeof USER_ROLES)[number];
 export interface User {
   name: string;
   role: UserRole;
+  /** The role only applies to the queues of these teams. Null if the user is global. */
+  teams: string[] | null;
   passwordHash: string;
   createdAt: Date;
   disabledAt: Date | null;
@@ -17,7 +20,7 @@ export interface User {
 /** Mirrors the table's check constraint. */
 export const USER_NAME = '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$';
 
-const SELECT = `select name, role, password_hash as "passwordHash", created_at as "createdAt", disabled_at as "disabledAt" from ingestion.users`;
+const SELECT = `select name, role, teams, password_hash as "passwordHash", created_at as "createdAt", disabled_at as "disabledAt" from ingestion.users`;
 
 /** Finds a user by name, ignoring case. The table may hold names that differ only in case, so an exact match wins. */
 export async function findUser(client: Client, name: string): Promise<User | undefined> {
@@ -28,35 +31,49 @@ export async function findUser(client: Client, name: string): Promise<User | und
 export const listUsers = (client: Client): Promise<User[]> =>
   rowsOf(client, `${SELECT} where role <> 'customer' order by name`);
 
+/** Members of teams do not count, because they cannot run the whole desk. */
 export const hasUsers = (client: Client): Promise<boolean> =>
-  hasRow(client, `select from ingestion.users where role <> 'customer' limit 1`);
+  hasRow(client, `select from ingestion.users where role <> 'customer' and teams is null limit 1`);
 
 /** Returns false if the name is taken (case-insensitive). Holds the users lock until the transaction ends. */
 export async function addUser(
   client: PoolClient,
-  { name, role, passwordHash }: Pick<User, 'name' | 'role' | 'passwordHash'>,
+  {
+    name,
+    role,
+    passwordHash,
+    teams = null,
+  }: Pick<User, 'name' | 'role' | 'passwordHash'> & Partial<Pick<User, 'teams'>>,
 ): Promise<boolean> {
   await lockUsers(client);
   const text = `
-    insert into ingestion.users (name, role, password_hash)
-    select $1, $2, $3 where not exists (select from ingestion.users where lower(name) = lower($1))`;
-  return hasRow(client, text, [name, role, passwordHash]);
+    insert into ingestion.users (name, role, password_hash, teams)
+    select $1, $2, $3, $4 where not exists (select from ingestion.users where lower(name) = lower($1))`;
+  return hasRow(client, text, [name, role, passwordHash, teams]);
+}
+
+/** The fields that are undefined stay as they are. */
+export interface UserChange {
+  passwordHash?: string;
+  role?: UserRole;
+  teams?: User['teams'] | undefined;
+  disabled?: boolean;
 }
 
 /** Updates a user without ending their sessions (see `endSessions`). Returns false for an unknown user, or when setting a customer's role. */
 export const changeUser = (
   client: Client,
   name: string,
-  { passwordHash, role, disabled }: { passwordHash?: string; role?: UserRole; disabled?: boolean },
+  { passwordHash, role, teams, disabled }: UserChange,
 ): Promise<boolean> =>
   hasRow(
     client,
     `update ingestion.users
-        set password_hash = coalesce($2, password_hash), role = coalesce($3, role),
+        set password_hash = coalesce($2, password_hash), role = coalesce($3, role), teams = case when $5 then $6 else teams end,
             disabled_at = case when $4::boolean is null then disabled_at
                                when $4 then coalesce(disabled_at, clock_timestamp()) end
       where name = $1 and ($3::text is null or role <> 'customer')`,
-    [name, passwordHash, role, disabled],
+    [name, passwordHash, role, disabled, teams !== undefined, teams],
   );
 
 /** Removes customers with this name, ignoring case. */
@@ -73,6 +90,7 @@ export interface SessionOfUser {
   id: string;
   name: string;
   role: UserRole;
+  teams: User['teams'];
   expiresAt: Date;
   renewableUntil: Date;
   /** False if the user has logged out or is disabled. */
@@ -85,7 +103,7 @@ export interface SessionOfUser {
  */
 export function openSession(
   client: Client,
-  session: Omit<SessionOfUser, 'role' | 'isOpen'> & { passwordHash: string; issuedAt: Date },
+  session: Omit<SessionOfUser, 'role' | 'teams' | 'isOpen'> & { passwordHash: string; issuedAt: Date },
 ): Promise<boolean> {
   const { id, name, passwordHash, issuedAt, expiresAt, renewableUntil } = session;
   const text = `
@@ -96,7 +114,7 @@ export function openSession(
 
 export async function readSession(client: Client, id: string): Promise<SessionOfUser | undefined> {
   const text = `
-    select s.id, s.user_name as name, u.role, s.expires_at as "expiresAt", s.renewable_until as "renewableUntil",
+    select s.id, s.user_name as name, u.role, u.teams, s.expires_at as "expiresAt", s.renewable_until as "renewableUntil",
            s.revoked_at is null and u.disabled_at is null as "isOpen"
       from ingestion.sessions s join ingestion.users u on u.name = s.user_name where s.id = $1`;
   return (await rowsOf<SessionOfUser>(client, { name: 'read_session', text, values: [id] }))[0];
@@ -136,23 +154,23 @@ export interface AuditEntry {
   action: string;
   /** Details of the action. Must not contain secrets or message bodies. */
   detail: Record<string, unknown>;
+  /** Set if the entry is only about these queues of other programs. The members of their teams can then read it. */
+  queues?: readonly string[] | undefined;
 }
 
-export async function writeAudit(client: Client, { actor, action, detail }: AuditEntry): Promise<void> {
-  await client.query('insert into ingestion.audit (actor, action, detail) values ($1, $2, $3)', [
-    actor,
-    action,
-    detail,
-  ]);
+export async function writeAudit(client: Client, { actor, action, detail, queues }: AuditEntry): Promise<void> {
+  const text = 'insert into ingestion.audit (actor, action, detail, queues) values ($1, $2, $3, $4)';
+  await client.query(text, [actor, action, detail, queues]);
 }
 
 /** Reads a page of audit entries, newest first. If an ID is given, reads only older entries. */
-export const readAudit = (client: Pool, limit: number, before: string | undefined) =>
-  rowsOf<AuditEntry & { id: string; at: Date }>(
+export const readAudit = (client: Pool, scope: Scope, limit: number, before: string | undefined) =>
+  rowsOf<Omit<AuditEntry, 'queues'> & { id: string; at: Date; queues: string[] | null }>(
     client,
-    `select id, at, actor, action, detail from ingestion.audit
-      where id < coalesce($2::bigint, 9223372036854775807) order by id desc limit $1`,
-    [limit, before],
+    `select id, at, actor, action, detail, queues from ingestion.audit
+      where id < coalesce($2::bigint, 9223372036854775807) and ($3::text[] is null or queues is not null and queues <@ $3)
+      order by id desc limit $1`,
+    [limit, before, scope],
   );
 
 /** Deletes up to `limit` audit entries for refused requests and logins. */

@@ -7,7 +7,7 @@ import { change, changedAmong } from '../messages/change.ts';
 import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { assignGroup, discard, edit, redrive, rename, restore, sendAgain } from '../messages/transitions.ts';
 import { lettersOf } from './letters-sql.ts';
-import type { Operation } from './operations.ts';
+import { type Operation, scopeOf } from './operations.ts';
 import { conditionOfAction } from './taken.ts';
 
 export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
@@ -29,7 +29,7 @@ export async function readNextLetters(
 ): Promise<TakenLetter[]> {
   const { id, act, filter, hasIds, total, again } = operation;
   const counted = { by: 'operation', id, listed: hasIds ? total : undefined } as const;
-  const condition = conditionOfAction(act, { filter: filter ?? undefined, counted }, 4);
+  const condition = conditionOfAction(act, { scope: scopeOf(operation), filter: filter ?? undefined, counted }, 4);
   const next = again
     ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${REMAINING} order by died_at, message_id limit $2`
     : firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING });

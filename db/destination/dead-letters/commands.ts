@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { NO_GROUP } from '../../../messages/placement.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import { type Action, type Operation, readOperation, TAKES } from './operations.ts';
+import { type Action, type Operation, readOperation, scopeOf, TAKES } from './operations.ts';
+import { EVERYTHING, type Scope } from './scope.ts';
 import { askedFilter, idsOf, recordedFilter, type Selection } from './selection.ts';
 import { conditionOfAction } from './taken.ts';
 import { IS_GIVEN_BACK, lettersOf } from './letters-sql.ts';
@@ -20,6 +21,10 @@ export interface Command {
   again?: boolean;
   /** The queue that gets the letters, which must all belong to other programs. */
   to?: string | null;
+  /** The shown names of `to`, or of the queue that an edit has chosen, in the virtual hosts of the letters. */
+  targets?: readonly string[];
+  /** The letters may only go to queues that match these patterns. Null for a global operator. */
+  allowedTargets?: readonly string[] | null;
 }
 
 /** An operation lists only its most frequent kinds, because senders can make up any number of kind names. */
@@ -29,20 +34,35 @@ const MAX_KINDS = 1_000;
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
   inTransaction(pool, (client) => insertOperation(client, command));
 
+export interface SelectedKind {
+  kind: string;
+  letters: number;
+  /** The queues in which they died. Null for jobs. */
+  queues: string[] | null;
+}
+
 /** Counts the selected letters by kind, largest first. */
 export function countSelected(client: Pool | PoolClient, command: Command) {
   const { sql, values } = conditionOfAction(command.act, command.selection, 1);
-  const text = `select m.kind, count(*)::int as letters from ${lettersOf(command)} m where ${sql} group by 1 order by 2 desc, 1`;
-  return rowsOf<{ kind: string; letters: number }>(client, text, values);
+  const text = `
+    select kind, sum(letters)::int as letters, case when every(died_in is not null) then array_agg(died_in) end as queues
+      from (select m.kind, m.died_in, count(*) as letters from ${lettersOf(command)} m where ${sql} group by 1, 2) counts
+     group by 1 order by 2 desc, 1`;
+  return rowsOf<SelectedKind>(client, text, values);
 }
 
-/** The operation takes over the time and the IDs of its preview, `$14`. If the selection has IDs of its own, `$6`, a letter must be in both lists. */
+/**
+ * The operation takes over the time and the IDs of its preview, `$14`. If the selection has IDs of its own, `$6`, a letter must be in both
+ * lists. Its total is that of the preview, so it also takes over its queues.
+ */
 const INSERT = `
-  insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again, to_queue, until)
+  insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again, to_queue, until,
+                                    queues, only_letters, allowed_targets)
   select $1, $2, $3, $4, $5,
          case when $6::uuid[] is null then p.message_ids
               else array(select unnest($6) intersect select unnest(coalesce(p.message_ids, $6)) order by 1) end,
-         $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12, $13, coalesce(p.counted_at, $15::timestamptz)
+         $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12, $13, coalesce(p.counted_at, $15::timestamptz),
+         array(select distinct unnest($16::text[] || p.queues) order by 1), $17 and (p.id is null or p.queues is not null), $18
     from (select) one left join ingestion.previews p on p.id = $14`;
 
 async function insertOperation(client: PoolClient, command: Command): Promise<Operation | undefined> {
@@ -56,10 +76,14 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   const id = randomUUID();
   const kinds = counts.slice(0, MAX_KINDS).map(({ kind }) => kind);
   const filter = recordedFilter(selection);
+  const queues = [...counts.flatMap((one) => one.queues ?? []), ...(command.targets ?? [])];
+  const onlyLetters = act !== 'rebuild' && counts.every((one) => one.queues);
   await client.query(INSERT, [
     ...[id, act, actor, comment, filter && JSON.stringify(filter), idsOf(selection), body, rate, maxDeadShare],
     ...[total, kinds, again, to, counted?.id, clock?.now],
+    ...[queues, onlyLetters, command.allowedTargets],
   ]);
+  const operation = await readOperation(client, id);
   const given = Object.entries({
     comment,
     filter: filter ? askedFilter(filter) : null,
@@ -68,19 +92,25 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
     again: again || null,
     to,
   }).filter(([, value]) => value !== null);
-  await writeAudit(client, { actor, action: act, detail: { operation: id, total, ...Object.fromEntries(given) } });
-  return readOperation(client, id);
+  const detail = { operation: id, total, ...Object.fromEntries(given) };
+  await writeAudit(client, { actor, action: act, detail, queues: (operation && scopeOf(operation)) ?? undefined });
+  return operation;
 }
 
 /** Reports canceled and erased messages as `canceled` and `erased`, and returned letters as `given back`, instead of `discarded`. */
-export async function readStates(pool: Pool, messageIds: readonly string[]): Promise<Map<string, string>> {
+export async function readStates(
+  pool: Pool,
+  scope: Scope,
+  messageIds: readonly string[],
+): Promise<Map<string, string>> {
   const text = `select message_id, case when reason in ('canceled', 'erased') then reason when ${IS_GIVEN_BACK} then 'given back' else state end as state
-                  from ingestion.messages m where message_id = any ($1::uuid[])`;
-  const rows = await rowsOf<{ message_id: string; state: string }>(pool, text, [messageIds]);
+                  from ingestion.messages m where message_id = any ($1::uuid[]) and ($2::text[] is null or died_in = any ($2))`;
+  const rows = await rowsOf<{ message_id: string; state: string }>(pool, text, [messageIds, scope]);
   return new Map(rows.map((row) => [row.message_id, row.state]));
 }
 
-export interface EditRequest {
+export interface EditRequest extends Pick<Command, 'targets' | 'allowedTargets'> {
+  /** The caller must have checked that the message is in its scope. */
   messageId: string;
   /** The cycle that the operator saw. */
   cycle: number;
@@ -118,12 +148,12 @@ export const startEditWith = (
   { body, check, save }: EditSteps,
 ): Promise<Operation | EditRefusal> =>
   inTransaction<Operation | EditRefusal>(pool, async (client) => {
-    const { messageId, actor, comment } = request;
+    const { messageId, actor, comment, targets = [], allowedTargets = null } = request;
     const refusal = (await refusalOfState(client, request)) ?? (await check(client));
     if (refusal !== undefined) return refusal;
-    const selection = { messageIds: [messageId] };
+    const selection = { scope: EVERYTHING, messageIds: [messageId] };
     const command = { act: 'edit', selection, actor, comment, rate: null, maxDeadShare: null } as const;
-    const operation = await insertOperation(client, { ...command, ...(body && { body }) });
+    const operation = await insertOperation(client, { ...command, targets, allowedTargets, ...(body && { body }) });
     if (operation) await save?.(client, operation.id);
     return operation ?? { refused: 'unknown' };
   });

@@ -74,7 +74,7 @@ function fits(filter: DeadLetterFilter, row: Known): boolean {
 async function readAll(filter: DeadLetterFilter, order: 'newest' | 'oldest', limit: number): Promise<string[]> {
   const all: DeadLetterRow[] = [];
   for (;;) {
-    const page = await readDeadLetters(pool, { filter }, { order, limit, after: all.at(-1) });
+    const page = await readDeadLetters(pool, { scope: null, filter }, { order, limit, after: all.at(-1) });
     all.push(...page);
     if (page.length < limit) return all.map(({ messageId }) => messageId);
   }
@@ -82,7 +82,7 @@ async function readAll(filter: DeadLetterFilter, order: 'newest' | 'oldest', lim
 async function readAllGroups(filter: DeadLetterFilter, limit: number): Promise<LetterGroup[]> {
   const all: LetterGroup[] = [];
   for (;;) {
-    const page = await readLetterGroups(pool, { filter }, limit, all.at(-1));
+    const page = await readLetterGroups(pool, { scope: null, filter }, limit, all.at(-1));
     all.push(...page);
     if (page.length < limit) return all;
   }
@@ -142,13 +142,14 @@ test.each<[string, (cause: string) => DeadLetterFilter]>([
   expect(await readAllGroups(filter, 2)).toMatchObject(groupsOf(fitting));
   const [first] = known;
   if (!first) return;
-  const named = { filter, messageIds: [first.message_id] };
+  const named = { scope: null, filter, messageIds: [first.message_id] };
   const found = await readDeadLetters(pool, named, { order: 'newest', limit: 2, after: undefined });
   expect(found).toHaveLength(fits(filter, first) ? 1 : 0);
 });
 
 test('a group is named after the common part of its errors', async () => {
-  for (const { cause } of await readLetterGroups(pool, {}, 50, undefined)) expect(cause).toMatch(/^cause [a-e] of …$/);
+  for (const { cause } of await readLetterGroups(pool, { scope: null }, 50, undefined))
+    expect(cause).toMatch(/^cause [a-e] of …$/);
 });
 
 test('details are available for dead letters, and not for messages that never died', async () => {

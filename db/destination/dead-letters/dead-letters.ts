@@ -5,6 +5,8 @@ import { type Pool, rowsOf } from '../../pool.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { LETTER_FACTS, type LetterFacts } from './fates.ts';
+import { totalsOfQueues } from './letters-sql.ts';
+import type { Scope } from './scope.ts';
 import { conditionOf, type LetterCondition, type LetterState, narrowed, type Selection } from './selection.ts';
 
 /** Search words count as common if they match at least one in this many dead letters. */
@@ -101,14 +103,14 @@ export async function readDeadLetters(
 type LetterCount = Pick<DeadLetterRow, 'kind' | 'source' | 'state' | 'reason'> & { letters: number };
 
 /** Counts dead letters, including discarded ones. Totals without a `cause_key` are skipped, because retention has deleted their messages. */
-export const countLetters = (pool: Pool, kinds?: readonly string[]): Promise<LetterCount[]> =>
-  rowsOf(pool, {
-    name: 'count_letters',
-    text: `select kind, source, state, reason, sum(messages)::float8 as letters from ${TOTALS_NOW} t
-            where (state = 'dead' or state = 'discarded' and cause_key is not null) and ($1::text[] is null or kind = any ($1))
-            group by 1, 2, 3, 4 having sum(messages) > 0`,
-    values: [kinds],
-  });
+export const countLetters = (pool: Pool, scope: Scope, kinds?: readonly string[]): Promise<LetterCount[]> =>
+  rowsOf(
+    pool,
+    `select kind, source, state, reason, sum(messages)::float8 as letters from ${scope ? totalsOfQueues('$2') : TOTALS_NOW} t
+      where (state = 'dead' or state = 'discarded' and cause_key is not null) and ($1::text[] is null or kind = any ($1))
+      group by 1, 2, 3, 4 having sum(messages) > 0`,
+    scope ? [kinds, scope] : [kinds],
+  );
 
 export interface LetterGroup {
   causeKey: string;
@@ -133,16 +135,16 @@ interface GroupPlace {
 
 type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'parts'>;
 
-/** Largest group first. Uses the precomputed totals, but falls back to counting rows if the filter has a queue, a fate, a time range or a search. */
+/** Largest group first. Uses the precomputed totals, but falls back to counting rows if the selection has a scope, a queue, a fate, a time range or a search. */
 export async function readLetterGroups(
   pool: Pool,
   selection: Selection,
   limit: number,
   after: GroupPlace | undefined,
 ): Promise<LetterGroup[]> {
-  const { filter = {}, messageIds, search, counted: time } = selection;
+  const { scope, filter = {}, messageIds, search, counted: time } = selection;
   const { queue, queues: anyQueue, fate, product, died_from: from, died_before: before } = filter;
-  const isTotal = [queue, anyQueue, fate, product, from, before, messageIds, search, time].every(
+  const isTotal = [scope ?? undefined, queue, anyQueue, fate, product, from, before, messageIds, search, time].every(
     (part) => part === undefined,
   );
   const { sql, values } = conditionOf(selection, 4);

@@ -34,12 +34,22 @@ const SENT_BACK = `(
 export const lettersOf = ({ again }: { again?: boolean }): string => (again ? SENT_BACK : 'ingestion.messages');
 
 /**
- * Returns a subquery with the columns of the totals, for the dead letters of some queues. `queues` is SQL for their shown names. The index
+ * Returns a subquery with the columns of the totals, for the dead and discarded letters of some queues. `queues` is SQL for their shown names. The index
  * `messages_dead_by_queue` lacks the kind, so this counts in the index, and takes the kind from one letter of each group.
  */
 export const totalsOfQueues = (queues: string): string => `
-  (select g.cause_key, one.kind, 'dead' as state, one.reason, g.messages
-     from (select died_in, source, cause_key, count(*) as messages, max(died_at) as last from ingestion.messages
-            where died_at is not null and died_in = any (${queues}) and state = 'dead' group by 1, 2, 3) g
+  (select g.cause_key, one.kind, g.source, g.state, one.reason, g.messages
+     from (select died_in, source, state, cause_key, count(*) as messages, max(died_at) as last from ingestion.messages
+            where died_at is not null and died_in = any (${queues}) group by 1, 2, 3, 4) g
     cross join lateral (select kind, reason from ingestion.messages
                          where died_in = g.died_in and died_at = g.last and source = g.source and cause_key = g.cause_key limit 1) one)`;
+
+/** Returns SQL that records where some letters have died. `rows` is SQL for rows with the columns `kind`, `source` and `died_in`. */
+export const notingPlaces = (rows: string): string => `
+  insert into ingestion.letter_places select distinct kind, source, died_in from ${rows} where died_in is not null
+   order by 1, 2, 3 on conflict do nothing`;
+
+/** Records where the messages with the IDs in `$1` have died. Run it after any change of `died_in`, or their team would not see them. */
+export const NOTE_PLACES = notingPlaces(
+  '(select kind, source, died_in from ingestion.messages where message_id = any ($1::uuid[])) m',
+);

@@ -38,7 +38,7 @@ test.each([
   const { result, entries } = await measured((client) =>
     readDeadLetters(
       client as unknown as Pool,
-      { filter: { product } },
+      { scope: null, filter: { product } },
       { order: 'newest', limit: 1, after: undefined },
     ),
   );
@@ -48,7 +48,7 @@ test.each([
 
 test('an operation does not read the letters that it has passed again', async () => {
   const command = { actor: 'ada', comment: null, rate: null, maxDeadShare: null };
-  const operation = await startOperation(pool, { ...command, act: 'rebuild', selection: { filter: {} } });
+  const operation = await startOperation(pool, { ...command, act: 'rebuild', selection: { scope: null, filter: {} } });
   if (!operation) throw new Error('no letter matches');
   await pool.query(
     `update operations set after_died_at = m.died_at, after_message_id = m.message_id from messages m where m.title = 'Mail n4000'`,

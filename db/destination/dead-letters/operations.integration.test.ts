@@ -38,7 +38,7 @@ async function order(
   maxDeadShare: number | null = null,
 ): Promise<Operation> {
   const operation = await startOperation(pool, {
-    ...{ act, selection: { messageIds }, actor: 'ada', comment: 'why not', rate: null, maxDeadShare },
+    ...{ act, selection: { scope: null, messageIds }, actor: 'ada', comment: 'why not', rate: null, maxDeadShare },
   });
   if (operation === undefined) throw new Error('no letter fits');
   return operation;
@@ -196,15 +196,15 @@ test('an operation can be paused, resumed and canceled, but not after it has fin
   expect(await change('cancel')).toBe(false);
   expect(await readOperation(pool, id)).toMatchObject({ state: 'done', finishedAt: expect.any(Date) as Date });
   expect(await changeOperation(pool, randomUUID(), 'pause', 'ada')).toBeUndefined();
-  const [newest, next] = await readOperations(pool, 2, undefined);
+  const [newest, next] = await readOperations(pool, 2, undefined, { scope: null });
   expect(newest?.id).toBe(id);
-  expect(await readOperations(pool, 1, newest && { at: newest.place, id: newest.id })).toEqual([next]);
+  expect(await readOperations(pool, 1, newest && { at: newest.place, id: newest.id }, { scope: null })).toEqual([next]);
 });
 
 test('an operation ignores messages that are not dead, and does not start if there are no others', async () => {
   const alive = waiting();
   await settle(pool, [alive]);
-  const selection = { messageIds: [alive.messageId, randomUUID()] };
+  const selection = { scope: null, messageIds: [alive.messageId, randomUUID()] };
   const nothing = { act: 'redrive', selection, actor: 'ada', comment: null, rate: null, maxDeadShare: null } as const;
   expect(await startOperation(pool, nothing)).toBeUndefined();
   expect(await startOperation(pool, { ...nothing, act: 'rebuild' })).toMatchObject({ total: 0 });
@@ -212,7 +212,7 @@ test('an operation ignores messages that are not dead, and does not start if the
   expect(
     await previewCommand(
       pool,
-      { act: 'redrive', selection: { filter: { source: 'system_7' } } },
+      { act: 'redrive', selection: { scope: null, filter: { source: 'system_7' } } },
       new AbortController().signal,
     ),
   ).toMatchObject({

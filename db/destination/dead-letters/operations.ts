@@ -1,5 +1,6 @@
 import { hasRow, inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import type { Death } from './dead-letters.ts';
+import { EVERYTHING, type Scope } from './scope.ts';
 import type { DeadLetterFilter, LetterState } from './selection.ts';
 import { type Fate, HAS_FATE } from './fates.ts';
 import { TOTALS_NOW } from '../totals.ts';
@@ -32,6 +33,10 @@ export interface Operation {
   comment: string | null;
   /** The kinds that matched when the operation started. */
   kinds: string[];
+  /** The queues in which its letters had died when it started, and those that an operator has chosen for them. */
+  queues: string[];
+  /** False if it has jobs, too. */
+  onlyLetters: boolean;
   filter: DeadLetterFilter | null;
   /** Whether the operation lists the IDs of its letters. Only the database reads them, because there can be millions. */
   hasIds: boolean;
@@ -60,9 +65,14 @@ export interface Operation {
   deadAgain: number;
 }
 
+type OfQueues = Pick<Operation, 'queues' | 'onlyLetters'>;
+
+/** An operation only takes letters within this scope. So a caller may see it if the caller's scope includes this one. */
+export const scopeOf = ({ queues, onlyLetters }: OfQueues): Scope => (onlyLetters ? queues : EVERYTHING);
+
 /** Selects operations with their progress. Any redriven message that is neither stored nor waiting counts as dead again. */
 const SELECT = `
-  select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.filter, o.body, o.message_ids is not null as "hasIds",
+  select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.queues, o.only_letters as "onlyLetters", o.filter, o.body, o.message_ids is not null as "hasIds",
          o.again, o.to_queue as "to", o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
          case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor", o.waits_for_queue as "waitsForQueue",
@@ -81,20 +91,28 @@ export async function readOperation(client: Pool | PoolClient, id: string): Prom
   return (await rowsOf<Operation>(client, { name: 'read_operation', text, values: [id] }))[0];
 }
 
+/** An operation must have one of the `kinds`, and one of the `queues`. */
+export interface OperationFilter {
+  scope: Scope;
+  kinds?: readonly string[] | undefined;
+  queues?: Scope;
+}
+
 /** Reads a page of operations, newest first. The cursor's time (`after.at`) is a string, because a JavaScript `Date` would lose the microseconds. */
 export const readOperations = (
   pool: Pool,
   limit: number,
   after: { at: string; id: string } | undefined,
-  kinds?: readonly string[],
+  { scope, kinds, queues }: OperationFilter,
 ): Promise<(Operation & { place: string })[]> =>
   rowsOf(pool, {
     name: 'read_operations',
     text: `${SELECT}
      where (o.ordered_at, o.id) < (coalesce($1::timestamptz, 'infinity'), coalesce($2::uuid, '${LAST_ID}'))
-       and ($4::text[] is null or o.kinds && $4)
+       and ($4::text[] is null or o.kinds && $4) and ($5::text[] is null or o.queues && $5)
+       and ($6::text[] is null or o.only_letters and o.queues <@ $6)
      order by o.ordered_at desc, o.id desc limit $3`,
-    values: [after?.at, after?.id, limit, kinds],
+    values: [after?.at, after?.id, limit, kinds, queues, scope],
   });
 
 export async function readRunning(pool: Pool, limit: number): Promise<string[]> {
@@ -103,13 +121,14 @@ export async function readRunning(pool: Pool, limit: number): Promise<string[]> 
   return rows.map(({ id }) => id);
 }
 
-export type WaitingRedrive = Pick<Operation, 'id' | 'kinds'> & { waitsFor: string };
+export type WaitingRedrive = Pick<Operation, 'id' | 'kinds'> & OfQueues & { waitsFor: string };
 
 /** Lists the redrives whose letters wait for another program's queue. */
 export const readWaitingRedrives = (pool: Pool): Promise<WaitingRedrive[]> =>
   rowsOf(
     pool,
-    `select id, kinds, waits_for as "waitsFor" from ingestion.operations where (waits_for, waits_for_queue) is not null and (state = 'running' or id in (
+    `select id, kinds, queues, only_letters as "onlyLetters", waits_for as "waitsFor"
+       from ingestion.operations where (waits_for, waits_for_queue) is not null and (state = 'running' or id in (
        select operation from ${TOTALS_NOW} t where state = 'waiting' group by operation having sum(messages) > 0)) order by ordered_at`,
   );
 
@@ -139,7 +158,7 @@ export function changeOperation(
         where id = $1`,
       [id, to],
     );
-    await writeAudit(client, { actor, action, detail: { operation: id } });
+    await writeAudit(client, { actor, action, detail: { operation: id }, queues: scopeOf(operation) ?? undefined });
     return {
       operation: {
         ...operation,
@@ -193,7 +212,7 @@ export async function readWorstError(pool: Pool, id: string): Promise<string | u
        from (select cause_key from ${TOTALS_NOW} t where operation = $1 and state = 'dead'
               group by cause_key order by sum(messages) desc limit 1) worst,
             lateral (select error_message from ingestion.messages m
-                      where m.cause_key = worst.cause_key and m.state = 'dead' and m.died_at is not null
+                      where m.cause_key = worst.cause_key and m.state = 'dead' and m.died_at is not null and m.operation = $1
                       order by m.died_at desc limit 1) m`,
     [id],
   );

@@ -4,6 +4,7 @@ import { cancelStatement } from '../../cancel.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import type { Command } from './commands.ts';
 import { countUnknownAmong } from './fates.ts';
+import type { Scope } from './scope.ts';
 import { type Counted, narrowed } from './selection.ts';
 import { conditionOfAction, leavesOutUnknownFates } from './taken.ts';
 import { lettersOf } from './letters-sql.ts';
@@ -23,9 +24,12 @@ const EXPIRED = `expired as (
   delete from ingestion.previews
    where id in (select id from ingestion.previews where counted_at < now() - interval '1 day' for update skip locked))`;
 
-/** Returns CTEs that store the preview `$1`. `ids` is SQL for a set of IDs. */
-const storing = (ids: string) => `${EXPIRED}, stored as (
-  insert into ingestion.previews (id, counted_at, message_ids) values ($1, clock_timestamp(), array(select ${ids} order by 1)))`;
+/** Returns CTEs that store the preview `$1`. `ids` is SQL for a set of IDs, and `queues` for the column of that name. */
+const storing = (ids: string, queues = 'null') => `${EXPIRED}, stored as (
+  insert into ingestion.previews (id, counted_at, message_ids, queues) values ($1, clock_timestamp(), array(select ${ids} order by 1), ${queues}))`;
+
+/** This is null if a job is among the letters. */
+const QUEUES_OF_FITTING = `case when not exists (select from fitting where died_in is null) then array(select distinct died_in from fitting) end`;
 
 /** Summarizes the dead letters that a command would select right now. Aborting `signal` also cancels the query on the server. */
 export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSignal): Promise<Preview> =>
@@ -48,9 +52,9 @@ async function storePreview(client: PoolClient, command: Selecting): Promise<Pre
   const { sql, values } = conditionOfAction(command.act, command.selection, 2);
   const { rows } = await client.query<Omit<Preview, 'id'>>(
     `with fitting as materialized (
-       select m.source, m.kind, m.cause_key, count(*)::int as count, array_agg(m.message_id) as ids
-         from ${lettersOf(command)} m where ${sql} group by 1, 2, 3
-     ), ${storing('unnest(ids) from fitting')}
+       select m.source, m.kind, m.cause_key, m.died_in, count(*)::int as count, array_agg(m.message_id) as ids
+         from ${lettersOf(command)} m where ${sql} group by 1, 2, 3, 4
+     ), ${storing('unnest(ids) from fitting', QUEUES_OF_FITTING)}
      select coalesce(sum(count), 0)::int as count,
             coalesce((select json_agg(s order by s.source)
                         from (select source, sum(count)::int as count from fitting group by 1) s), '[]') as sources,
@@ -79,10 +83,11 @@ export async function readPreviewedIds(pool: Pool, id: string): Promise<Set<stri
   return new Set((await rowsOf<{ id: string }>(pool, text, [id])).map((row) => row.id));
 }
 
-/** Resolves with undefined if the preview has been deleted, or has never existed. */
-export async function findPreview(pool: Pool, id: string): Promise<Counted | undefined> {
-  const text = `select 'preview' as by, id, cardinality(message_ids) as listed from ingestion.previews where id = $1`;
-  return (await rowsOf<Counted>(pool, text, [id]))[0];
+/** Resolves with undefined if the preview has been deleted, has never existed, or has counted letters outside the scope. */
+export async function findPreview(pool: Pool, scope: Scope, id: string): Promise<Counted | undefined> {
+  const text = `select 'preview' as by, id, cardinality(message_ids) as listed from ingestion.previews
+                 where id = $1 and ($2::text[] is null or queues <@ $2)`;
+  return (await rowsOf<Counted>(pool, text, [id, scope]))[0];
 }
 
 /** Returns the IDs of up to `limit` dead letters of this kind that the command would select, oldest first. */

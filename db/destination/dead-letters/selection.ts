@@ -4,6 +4,7 @@ import type { Where } from '../../../messages/fields/where.ts';
 import type { DeadLetterReason } from '../../../messages/message.ts';
 import { withoutUndefined } from '../../../runtime/options.ts';
 import { type Fate, fateOf } from './fates.ts';
+import type { Scope } from './scope.ts';
 
 export type LetterState = 'dead' | 'discarded';
 
@@ -32,6 +33,7 @@ export interface DeadLetterFilter {
 
 /** A letter must match every part that is set. */
 export interface Selection {
+  scope: Scope;
   /** Undefined if an operator has named the letters by their IDs. */
   filter?: DeadLetterFilter | undefined;
   messageIds?: readonly string[] | undefined;
@@ -133,6 +135,12 @@ function wasCounted({ by, listed, includesChanged }: Counted, id: string): strin
   return [...indexed, `coalesce(${checks.join(' and ')}, false)`];
 }
 
+/** The batches of an operation follow the order of deaths. With the index of the queues, each batch would sort all remaining letters. */
+function isInScope(queues: string, counted: Counted | undefined): string {
+  const condition = `m.died_in = any (${queues}::text[])`;
+  return counted?.by === 'operation' ? `coalesce(${condition}, false)` : condition;
+}
+
 export interface LetterCondition {
   sql: string;
   values: unknown[];
@@ -142,7 +150,7 @@ export interface LetterCondition {
 
 /** Returns a condition on `messages m` with its parameter values. Parameter numbers start at `first`. `others` are further conditions. */
 export function conditionOf(selection: Selection, first: number, others: readonly string[] = []): LetterCondition {
-  const { filter = {}, counted } = selection;
+  const { scope, filter = {}, counted } = selection;
   const values: unknown[] = [];
   const bind = (value: unknown) => `$${first + values.push(value) - 1}`;
   const fields = (Object.keys(CONDITIONS) as (keyof DeadLetterFilter)[]).filter(
@@ -152,6 +160,7 @@ export function conditionOf(selection: Selection, first: number, others: readonl
   const conditions = [
     ...fields.map((field) => CONDITIONS[field](bind(filter[field]), filter)),
     ...(ids ? [`m.message_id = any (${bind(ids)}::uuid[])`] : []),
+    ...(scope ? [isInScope(bind(scope), counted)] : []),
     ...others,
     ...(counted ? wasCounted(counted, bind(counted.id)) : []),
   ];

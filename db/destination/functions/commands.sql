@@ -71,7 +71,8 @@ begin
          attempt = attempt + has_started::integer, deaths = 0, title = new_title, canceled_by = actor, was_aborted = has_started,
          due_at = null, died_at = now(), changed_at = now(), revision = revision + 1
    where message_id = m.message_id;
-  insert into ingestion.audit (actor, action, detail) values (actor, 'cancel_message', jsonb_build_object('message_id', m.message_id, 'kind', m.kind));
+  insert into ingestion.audit (actor, action, detail, queues)
+  values (actor, 'cancel_message', jsonb_build_object('message_id', m.message_id, 'kind', m.kind), nullif(array[m.died_in], '{null}'));
 end
 $$;
 
@@ -119,7 +120,8 @@ begin
     perform ingestion.look_again(array[id]);
   end if;
   if has_effect then
-    insert into ingestion.audit (actor, action, detail) values (actor, 'run_now', jsonb_build_object('message_id', id, 'kind', m.kind));
+    insert into ingestion.audit (actor, action, detail, queues)
+    values (actor, 'run_now', jsonb_build_object('message_id', id, 'kind', m.kind), nullif(array[m.died_in], '{null}'));
     -- This lets `runMessageNow` recognize a repeated click.
     perform ingestion.note_command(id, 'made_due', (extract(epoch from now()) * 1000000)::bigint);
   end if;

@@ -10,6 +10,7 @@ import { receivedOf } from '../../../messages/received.ts';
 import type { AttemptLog } from '../../attempt-log/attempt-log.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { SMALL_BODY, withBodies } from '../dead-letters/bodies.ts';
+import { NOTE_PLACES } from '../dead-letters/letters-sql.ts';
 import { change, changedAmong } from '../messages/change.ts';
 import { maskHistory } from '../messages/failures.ts';
 import { DIGEST_OF_TEXTS, type QuotingTexts } from '../messages/transition-parts.ts';
@@ -175,6 +176,8 @@ async function maskSome(context: MaskingContext, backlog: Backlog, ids: readonly
     if (stored.hasAttempts) logged.set(id, masks);
   }
   const changed = new Set(changedAmong(rows, await change(pool, maskTexts, rows)));
+  const renamed = rows.flatMap((row) => (row.died_in === null ? [] : row.messageId));
+  if (renamed.length > 0) await pool.query(NOTE_PLACES, [renamed]);
   await maskCopies(
     pool,
     copies.filter(({ before, after }) => before !== after),

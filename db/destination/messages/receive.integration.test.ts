@@ -84,7 +84,7 @@ test('dead letters are grouped by cause, whatever characters their errors have',
     return arrive(String(n), { dead: { reason: 'attempts_exhausted', error }, metadata: { type: 'other' } });
   });
   expect(await receive(pool, letters)).toMatchObject(Array(2).fill({ status: 'new', needsTicket: false }));
-  expect(await readLetterGroups(pool, { filter: { source } }, 10, undefined)).toMatchObject([
+  expect(await readLetterGroups(pool, { scope: null, filter: { source } }, 10, undefined)).toMatchObject([
     { cause: 'no account #', letters: 2, example: { title: 'payment other' } },
   ]);
 });

@@ -5,6 +5,7 @@ import { type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
 import { countByQueue, type LetterGroup } from '../dead-letters/dead-letters.ts';
 import { HAS_FATE } from '../dead-letters/fates.ts';
 import { totalsOfQueues } from '../dead-letters/letters-sql.ts';
+import { EVERYTHING } from '../dead-letters/scope.ts';
 import { TOTALS_NOW } from '../totals.ts';
 
 /** A channel is deleted once it has been missing from every web process's config for this long. */
@@ -186,6 +187,9 @@ export async function findExample(
       from (${end('desc')} union all ${end('asc')}) m where kind = any ($2::text[]) limit 1`;
   const [example] = await rowsOf<Example>(pool, text, [causeKey, kinds, queues]);
   if (!example?.death) return example;
-  const counts = await countByQueue(pool, [causeKey], { filter: { state: 'dead', kinds, queues } });
+  const counts = await countByQueue(pool, [causeKey], {
+    scope: queues ?? EVERYTHING,
+    filter: { state: 'dead', kinds },
+  });
   return { ...example, queues: counts.get(causeKey) };
 }

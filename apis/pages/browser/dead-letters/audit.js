@@ -22,11 +22,11 @@ export function showAudit(page) {
     columns: [text('audit.when'), text('audit.who'), text('audit.what'), text('audit.details')],
     path: '/v0/audit',
     itemsOf: (/** @type {AuditPage} */ { entries }) => entries,
-    cells: ({ at, actor, action, detail }) => [
+    cells: ({ at, actor, action, queues, detail }) => [
       html`<time datetime=${at}>${formats.dateTime(at)}</time>`,
       actor === '' ? text('audit.nobody') : foreignText(actor.slice(0, 100), 'clamp'),
       known(`audit.action.${action}`, known(`operation.${action}`, action)),
-      foreignText(inWords(detail), 'clamp'),
+      foreignText(inWords({ ...(queues && { queues: queues.join(', ') }), ...detail }), 'clamp'),
     ],
     said: (n, isAll) => count(isAll ? 'audit.all' : 'audit.part', n),
   });

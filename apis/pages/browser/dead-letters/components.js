@@ -44,7 +44,7 @@ export function whyStale({ text: { text }, formats }, { failure: why, answeredAt
 
 export const SYMBOLS = {
   ...{ redrive: 'retrying', edit: 'edit', discard: 'trash', restore: 'undo', rebuild: 'retrying' },
-  ...{ pause: 'pause', resume: 'play', cancel: 'close', run: 'play' },
+  ...{ pause: 'pause', resume: 'play', stop: 'close', cancel: 'close', run: 'play' },
 };
 
 /**

@@ -103,9 +103,15 @@ scrollToSection(page);
 
 function load() {
   for (const part of [balance, operations, queue, letters, groups]) part.load();
-  if (has('jobs')) lanePoll.now();
+}
+/** Lanes would refuse a member of teams, so we ask for them once we know the user. */
+function loadLanes() {
+  if (has('jobs') && !page.session.isMember()) lanePoll.now();
+  else lanePoll.stop();
 }
 page.session.onChange(load);
+page.session.onChange(loadLanes);
 load();
 followMessageLinks(page);
 await page.session.look();
+if (!page.session.current()) loadLanes();

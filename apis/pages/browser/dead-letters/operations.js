@@ -106,7 +106,8 @@ export function createOperations(page, filter) {
       const all = { operations: [], next: null };
       do {
         const atOnce = Math.min(MAX_AT_ONCE, limit - all.operations.length);
-        const query = { limit: String(atOnce), after: all.next ?? undefined, kind: filter.current().kind };
+        const { kind, queue, queues } = filter.current();
+        const query = { limit: String(atOnce), after: all.next ?? undefined, kind, queue, queues };
         const page = /** @type {OperationPage} */ (await ask('/v0/operations', query, signal));
         all.operations.push(...page.operations);
         all.next = page.next;
@@ -116,8 +117,7 @@ export function createOperations(page, filter) {
     every: () => EVERY,
     onAnswer(answer) {
       const before = new Map(operations.map(({ id, state }) => [id, state]));
-      const { queue } = filter.current();
-      operations = answer.operations.filter(({ filter: of }) => (of?.queue ?? queue) === (queue ?? of?.queue));
+      operations = answer.operations;
       hasMore = answer.next !== null;
       for (const operation of operations)
         if ((before.get(operation.id) ?? operation.state) !== operation.state) onState(operation);

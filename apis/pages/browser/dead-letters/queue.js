@@ -61,7 +61,8 @@ export function startQueue(page, onAnswer) {
           ${text('show')}
         </button>
       `;
-      if (!has('broker') || !has('jobs') || summary?.broker === false) return aside('audit', audit);
+      const hasQueue = has('broker') && has('jobs') && summary?.broker !== false;
+      if (!hasQueue || page.session.isMember()) return aside('audit', audit);
       return [aside('queue', [html`<p>${holds()}</p>`, button]), aside('audit', audit)];
     },
   };

@@ -5,7 +5,7 @@ import { panel, stateOf, table } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 
-/** @typedef {import('typebox').Static<typeof import('../../../web/desk/queues.ts').QueueDeaths>} QueueDeaths */
+/** @typedef {import('typebox').Static<typeof import('../../../web/desk/queue-schema.ts').QueueDeaths>} QueueDeaths */
 
 /** In milliseconds. */
 const EVERY = 5_000;

@@ -2,16 +2,16 @@
 import { html, nothing } from 'lit-html';
 import { foreignText } from '../view/html.js';
 
-/** @import { Queue } from '../../../web/desk/queues.ts' */
+/** @import { Queue } from '../../../web/desk/queue-schema.ts' */
 /** @typedef {import('../view/page.js').Page<typeof import('../text/texts.js').texts & typeof import('../text/queue-texts.js').queueTexts>} QueuePage */
 
 export const FIGURES = /** @type {const} */ (['dead', 'retrying', 'success', 'consumers']);
 
 /** @param {Queue} queue */
-export function lookOf({ dead, retrying, hazards }) {
+export function lookOf({ dead, retrying, hazards, retry_control: control }) {
   if (hazards.some(({ verdict }) => verdict === 'refuse')) return { tone: 'bad', symbol: 'dead' };
   const waits = hazards.some(({ verdict }) => verdict === 'wait');
-  if (dead > 0 || (waits && retrying > 0)) return { tone: 'warn', symbol: 'alert' };
+  if (dead > 0 || control || (waits && retrying > 0)) return { tone: 'warn', symbol: 'alert' };
   return waits ? { tone: 'none', symbol: 'info' } : { tone: 'good', symbol: 'succeeded' };
 }
 
@@ -46,6 +46,12 @@ export function deathsOf({ text: { text }, formats, clock }, { deaths, first_die
   return html`<p class="small">
     ${ways.join(' · ')} <span class="quiet">(${text('queues.times', { first: ago(first), last: ago(last) })})</span>
   </p>`;
+}
+
+/** Names the owners of a queue. It is empty if the config has no teams. @param {Pick<QueuePage, 'text'>} page @param {Queue} queue */
+export function ownersOf({ text: { text } }, { teams }) {
+  if (teams?.length === 0) return html`<span class="pill" data-tone="none">${text('queues.no-team')}</span>`;
+  return teams?.map((team) => html`<span class="pill" data-tone="info">${text('queues.of-team', { team })}</span>`);
 }
 
 /** The server words its hazards in English. @param {Queue['hazards'][number]} hazard */

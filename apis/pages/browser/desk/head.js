@@ -7,15 +7,16 @@ import { foreignText, icon, panel } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 import { createDeathChart } from './deaths.js';
-import { deathsOf, FIGURES, figuresOf, hazardText, lookOf } from './figures.js';
+import { deathsOf, FIGURES, figuresOf, hazardText, lookOf, ownersOf } from './figures.js';
+import { controlNote, retryControls } from './retry-controls.js';
 
 /** @import { Desk } from '../dead-letters/components.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/desk/queues.ts').QueueDetails>} QueueDetails */
+/** @typedef {import('typebox').Static<typeof import('../../../web/desk/queue-schema.ts').QueueDetails>} QueueDetails */
 
 /** Returns the views of the head and of the retries. @param {Desk} desk @param {() => string | undefined} chosen the name of the queue */
 export function createQueueHead(desk, chosen) {
   desk.addTexts(queueTexts);
-  const page = /** @type {import('./figures.js').QueuePage} */ (/** @type {unknown} */ (desk));
+  const page = /** @type {Desk & import('./figures.js').QueuePage} */ (/** @type {unknown} */ (desk));
   const { text, count } = page.text;
   /** @type {QueueDetails | undefined} */
   let details;
@@ -57,7 +58,8 @@ export function createQueueHead(desk, chosen) {
   /** @param {QueueDetails} queue */
   function warnings(queue) {
     const tones = { 'go on': 'info', wait: 'warn', refuse: 'bad' };
-    return html`${
+    return html`${queue.retry_control && html`<p class="well small" data-tone="warn" id="retry-note">${controlNote(page, queue)}</p>`}
+    ${
       queue.unknown_fates &&
       html`<p class="well small" data-tone="bad">
         <a href="?${new URLSearchParams({ queue: queue.queue, fate: 'unknown' })}"
@@ -71,7 +73,8 @@ export function createQueueHead(desk, chosen) {
   /** @param {QueueDetails['next_retries'][number]} letter */
   function retry({ message_id: id, title, deaths, due_at: due }) {
     const left = due === null ? 0 : Date.parse(due) - page.clock.now();
-    const when = left < 500 ? text('queues.overdue') : text('queues.due', { when: page.formats.fromNow(left) });
+    const whenDue = left < 500 ? text('queues.overdue') : text('queues.due', { when: page.formats.fromNow(left) });
+    const when = details?.retry_state === 'paused' ? text('queues.held') : whenDue;
     return html`<li class="entry small">
       <a class="clamp" href=${messageLink.hashOf(id)}>${foreignText(title ?? id)}</a>
       <p class="note">${count('queues.deaths', deaths)} · ${due === null ? text('queues.watched') : when}</p>
@@ -95,6 +98,7 @@ export function createQueueHead(desk, chosen) {
             <span class="toned">${icon(symbol)}</span>${foreignText(asked)}
           </h2>
           ${queues && html`<p class="note">${foreignText(text('queues.feeds', { queues }))}</p>`}
+          ${details && [ownersOf(page, details), retryControls(page, details, poll.now)]}
         </div>
         ${failure && html`<p class="note" role="status">${failure}</p>`} ${details && warnings(details)}
         ${isUnknown ? nothing : html`<div class="queue-lead">${explanation}${chart.view()}</div>`}

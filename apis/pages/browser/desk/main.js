@@ -13,9 +13,10 @@ import { startPage } from '../view/page.js';
 import { ask } from '../view/request.js';
 import { createSearchBox } from '../view/search-box.js';
 import { startDrawing, withSession } from '../view/session.js';
-import { deathsOf, FIGURES, figuresOf, hazardText, lookOf } from './figures.js';
+import { deathsOf, FIGURES, figuresOf, hazardText, lookOf, ownersOf } from './figures.js';
+import { controlNote } from './retry-controls.js';
 
-/** @import { Queue, QueueList } from '../../../web/desk/queues.ts' */
+/** @import { Queue, QueueList } from '../../../web/desk/queue-schema.ts' */
 /** @import { Overview } from '../../../web/status/schema.ts' */
 
 /** How many rows to show at first, and to add with each click. */
@@ -29,6 +30,8 @@ const page = { ...withSession(base, { why: base.text.text('login.why') }), text:
 const { text, count } = page.text;
 const searchBox = createSearchBox(page);
 let words = '';
+/** The chosen team. Undefined stands for all queues, and an empty string for those without a team. @type {string | undefined} */
+let team;
 let limit = FEW;
 
 /** @type {{ as_of: string, queues: Queue[], overview: Overview } | undefined} */
@@ -46,8 +49,10 @@ const poll = pollWithNotice(page, {
 function verdict({ queues, overview }) {
   // Never report a healthy system based on stale data.
   if (poll.failure !== '') return verdictBanner('unknown', text('verdict.unknown'), nothing);
-  const ofKinds = overview.kinds.flatMap((kind) => kind.problems).filter(({ code }) => code !== 'dead_letters');
-  const problems = [...new Map([...overview.problems, ...ofKinds].map((one) => [one.text, one])).values()];
+  const all = [...overview.problems, ...overview.kinds.flatMap((kind) => kind.problems)];
+  const problems = [
+    ...new Map(all.filter(({ code }) => code !== 'dead_letters').map((one) => [one.text, one])).values(),
+  ];
   const affected = queues.filter((queue) => ['bad', 'warn'].includes(lookOf(queue).tone)).length;
   const sum = (/** @type {'dead' | 'retrying'} */ field) =>
     page.formats.number(queues.reduce((all, queue) => all + queue[field], 0));
@@ -78,8 +83,11 @@ function row(queue) {
     <th scope="row">
       <div class="kind">
         <span class="toned">${icon(symbol)}</span>
-        <p class="headline"><a href=${queueLink(queue.queue)}>${foreignText(queue.queue, 'kind-name')}</a></p>
-        ${deathsOf(page, queue)} ${stopping.map((hazard) => html`<p class="small">${hazardText(hazard)}</p>`)}
+        <p class="headline">
+          <a href=${queueLink(queue.queue)}>${foreignText(queue.queue, 'kind-name')}</a> ${ownersOf(page, queue)}
+        </p>
+        ${queue.retry_control && html`<p class="small">${controlNote(page, queue)}</p>`} ${deathsOf(page, queue)}
+        ${stopping.map((hazard) => html`<p class="small">${hazardText(hazard)}</p>`)}
       </div>
     </th>
     ${FIGURES.map(cell)}
@@ -96,11 +104,41 @@ function showMore() {
   page.draw();
 }
 
+/** The value of the choice that stands for all queues. No team has this name. */
+const ANY_TEAM = '*';
+const chooseTeam = withValue((value) => {
+  team = value === ANY_TEAM ? undefined : value;
+  page.draw();
+});
+
+/** @param {Queue} queue */
+const isOfTeam = ({ teams = [] }) => team === undefined || (team === '' ? teams.length === 0 : teams.includes(team));
+
+/** @param {Queue[]} queues */
+function teamChoice(queues) {
+  const names = [...new Set(queues.flatMap(({ teams = [] }) => teams))].sort();
+  const unowned = queues.filter(({ teams }) => teams?.length === 0).length;
+  const choices = [
+    ...names.map((name) => [name, name]),
+    ...(unowned > 0 ? [['', count('queues.unowned', unowned)]] : []),
+  ];
+  if (choices.length < 2 && team === undefined) return nothing;
+  return html`<label class="field line note" id="team-choice">
+    ${text('queues.team')}
+    <select @change=${chooseTeam}>
+      ${[[ANY_TEAM, text('queues.any-team')], ...choices].map(
+        ([value, label]) => html`<option value=${value} .selected=${value === (team ?? ANY_TEAM)}>${label}</option>`,
+      )}
+    </select>
+  </label>`;
+}
+
 /** @param {Queue[]} queues */
 function ranking(queues) {
-  const matching = queues.filter(({ queue }) => queue.toLowerCase().includes(words));
+  const matching = queues.filter((one) => isOfTeam(one) && one.queue.toLowerCase().includes(words));
   const label = text('queues.filter');
   const head = html`<p class="note">${count('queues.count', queues.length)}</p>
+    ${teamChoice(queues)}
     <div class="search to-end" ?hidden=${queues.length <= FEW && words === ''}>
       ${icon('search')}
       <input type="search" aria-label=${label} placeholder=${label} spellcheck="false" @input=${filter} />

@@ -102,6 +102,14 @@ export const overviewTexts = {
     'Queue {name} gets retries without a break.',
     'A fila {name} recebe novas tentativas sem parar.',
   ],
+  'problem.retries_paused': [
+    'The retries of queue {name} have been paused for {age}, by',
+    'As novas tentativas da fila {name} estão pausadas há {age}, por',
+  ],
+  'problem.retries_stopped': [
+    'The retries of queue {name} have been stopped for {age}, by',
+    'As novas tentativas da fila {name} estão interrompidas há {age}, por',
+  ],
   'problem.harmful_policy': [
     'A policy of RabbitMQ can drop our messages.',
     'Uma política do RabbitMQ pode descartar nossas mensagens.',

@@ -9,6 +9,11 @@ export const queueTexts = {
   'queues.attention': ['{n} {queue needs|queues need} attention', '{n} {fila precisa|filas precisam} de atenção'],
   'queues.totals': ['Dead: {dead}. Retrying: {retrying}.', 'Mortas: {dead}. A repetir: {retrying}.'],
   'queues.filter': ['Filter by queue', 'Filtrar por fila'],
+  'queues.team': ['Team', 'Equipe'],
+  'queues.of-team': ['Team {team}', 'Equipe {team}'],
+  'queues.any-team': ['All teams', 'Todas as equipes'],
+  'queues.no-team': ['No team', 'Sem equipe'],
+  'queues.unowned': ['{n} without a team', '{n} sem equipe'],
   'queues.none': [
     'No queues yet. They appear once we read a dead-letter queue that they feed.',
     'Nenhuma fila ainda. Elas aparecem quando lemos uma fila de mensagens mortas que elas alimentam.',
@@ -38,6 +43,35 @@ export const queueTexts = {
   'queues.due': ['retry {when}', 'nova tentativa {when}'],
   'queues.overdue': ['retry is due', 'nova tentativa pendente'],
   'queues.watched': ['sent back, watching', 'reenviada, em observação'],
+  'retries.pause': ['Pause retries', 'Pausar novas tentativas'],
+  'retries.pause.lead': [
+    'No retry goes to this queue until you resume them, even after a restart. Redrives go on. Retrying now: {n}.',
+    'Nenhuma nova tentativa vai para esta fila até que sejam retomadas, mesmo após reiniciar. Os reenvios continuam. A repetir agora: {n}.',
+  ],
+  'retries.pause.done': ['The retries are paused.', 'As novas tentativas estão pausadas.'],
+  'retries.paused': [
+    '{actor} paused the retries on {time}. Its letters wait.',
+    '{actor} pausou as novas tentativas em {time}. As mensagens aguardam.',
+  ],
+  'retries.stop': ['Stop retries', 'Interromper novas tentativas'],
+  'retries.stop.lead': [
+    'The letters that wait for a retry become dead letters now, and so do new ones until you resume. Retrying now: {n}.',
+    'As mensagens que aguardam uma nova tentativa ficam mortas agora, assim como as novas, até que você retome. A repetir agora: {n}.',
+  ],
+  'retries.stop.done': ['The retries are stopped.', 'As novas tentativas estão interrompidas.'],
+  'retries.stopped': [
+    '{actor} stopped the retries on {time}. New letters become dead letters.',
+    '{actor} interrompeu as novas tentativas em {time}. Novas mensagens ficam mortas.',
+  ],
+  'retries.resume': ['Resume retries', 'Retomar novas tentativas'],
+  'retries.resume.lead': [
+    'Retries that are due go at once. Dead letters stay dead until you redrive them. Retrying now: {n}.',
+    'As novas tentativas pendentes saem agora. As mensagens mortas continuam mortas até o reenvio. A repetir agora: {n}.',
+  ],
+  'retries.resume.done': ['The retries continue.', 'As novas tentativas continuam.'],
+  'retries.comment': ['Reason (optional)', 'Motivo (opcional)'],
+  'retries.viewer': ['You are only a viewer of this queue.', 'Você é apenas leitor desta fila.'],
+  'queues.held': ['retry is paused', 'nova tentativa pausada'],
   'explanation.title': ['What they have in common', 'O que elas têm em comum'],
   'explanation.login': [
     'This reads the bodies of the letters, so it needs a login.',

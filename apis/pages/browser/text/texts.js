@@ -243,8 +243,8 @@ export const texts = {
     'Entre primeiro no aplicativo, ou peça acesso.',
   ],
   'login.link': [
-    'To log in, open the whole link that your program has printed. It changes with each start.',
-    'Para entrar, abra o link completo que seu programa mostrou. Ele muda a cada inicialização.',
+    'Log in with your username. If you have started this program, you can also open the login link that it has printed.',
+    'Entre com seu nome de usuário. Se foi você que iniciou este programa, também pode abrir o link de login que ele mostrou.',
   ],
   'login.no-role': [
     'Your account has no access. Ask an administrator.',
@@ -266,6 +266,7 @@ export const texts = {
   'logout.failed': ['Logout failed: {why}', 'Não foi possível sair: {why}'],
   'role.viewer': ['viewer', 'leitor'],
   'role.operator': ['operator', 'operador'],
+  'role.in': ['{role} in {team}', '{role} em {team}'],
   'sign-up': ['New here? Create an account', 'É novo aqui? Crie uma conta'],
   'sign-up.not': ['I already have an account', 'Já tenho uma conta'],
   'sign-up.submit': ['Create account', 'Criar conta'],

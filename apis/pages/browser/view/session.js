@@ -1,6 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { onDemand } from './dialog.js';
 import { button, byId, draw, foreignText, icon } from './html.js';
+import { guideMembers } from './members.js';
 import { recall, remember, storageKey } from './remembered.js';
 import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
 
@@ -15,14 +16,28 @@ export const isPrivate = () => document.body.dataset.reading === 'private';
 const hasOutsideLogin = () => document.body.dataset.login !== undefined;
 const hasLoginLink = () => document.body.dataset.login === 'link';
 
-/** Moves the token of a login link from the address bar to the local storage. Returns false if the address has none. */
+/** The key in the local storage for the address that has asked for a login. The login link leads back to it. */
+const WANTED = 'wanted-page';
+
+/**
+ * Moves the token of a login link from the address bar to the local storage, and loads the page that was wanted. Returns true if it
+ * has taken a token, and this page stays.
+ */
 function takeLoginLink() {
   const token = hasLoginLink() && /^#token=([\w-]+)$/.exec(location.hash)?.[1];
   if (!token) return false;
+  const wanted = recall(WANTED);
+  remember(WANTED, '');
   remember(DESK_TOKEN, token);
-  history.replaceState(null, '', location.pathname + location.search);
-  return true;
+  history.replaceState(null, '', wanted || location.pathname + location.search);
+  if (wanted) location.reload();
+  return !wanted;
 }
+
+/** @param {Session | undefined} session */
+const isOfLink = (session) => hasLoginLink() && session?.via === 'host';
+/** @param {Session | undefined} session */
+const teamsOf = (session) => JSON.stringify([session?.teams, session?.global_role]);
 
 /** The minimum time between renewals, in milliseconds. Without it, a session near its maximum age would be renewed in a tight loop. */
 const LEAST_PAUSE = 10_000;
@@ -42,16 +57,17 @@ function createSession({ clock, everySecond }, onAnonymous) {
   let usedAt = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let lookingAgain;
-  /** True if the host application or a link handles logins, or if the last user came through single sign-on. */
-  let isFromOutside = document.body.dataset.login === 'host' || hasLoginLink();
+  /** True if the host application handles logins, or if the last user came through single sign-on. */
+  let isFromOutside = document.body.dataset.login === 'host';
   /** @type {Set<(how: Change) => void>} */
   const listeners = new Set();
 
   /** @param {Session | undefined} next @param {Change} how */
   function set(next, how) {
-    const isOther = next?.name !== current?.name || next?.role !== current?.role;
+    const isOther = next?.name !== current?.name || next?.role !== current?.role || teamsOf(next) !== teamsOf(current);
     current = next;
-    if (next) isFromOutside = next.via === 'sso' || next.via === 'host';
+    if (next) isFromOutside = next.via === 'sso' || (next.via === 'host' && !isOfLink(next));
+    if (next && recall(WANTED)) remember(WANTED, '');
     madeAt = performance.now();
     // Clear the saved token on logout, and replace it after a login or renewal. `GET /v0/session` returns no token, so keep the old one.
     if (!next || next.token) remember(DESK_TOKEN, next?.token ?? '');
@@ -89,7 +105,10 @@ function createSession({ clock, everySecond }, onAnonymous) {
   });
   // Another tab logged in or out.
   window.addEventListener('storage', ({ key }) => {
-    if (key === storageKey(DESK_TOKEN)) void look();
+    if (key !== storageKey(DESK_TOKEN)) return;
+    void look().then(
+      () => current && /** @type {HTMLDialogElement | null} */ (document.getElementById('login-dialog'))?.close(),
+    );
   });
   everySecond(() => {
     // The local clock may be wrong, so do not check for expiry until we know the server's time.
@@ -109,14 +128,23 @@ function createSession({ clock, everySecond }, onAnonymous) {
     current: () => current,
     isFromOutside: () => isFromOutside,
     isViewer: () => current?.role === 'viewer' || current?.role === 'operator',
+    /** For a member of teams, this is true if they are an operator in any of them. */
     isOperator: () => current?.role === 'operator',
+    /** Whether the user can change a queue that these teams own. @param {readonly string[]} [owners] */
+    isOperatorOf: (owners = []) =>
+      (current?.teams ? current.global_role : current?.role) === 'operator' ||
+      current?.teams?.some(({ team, role }) => role === 'operator' && owners.includes(team)) === true,
+    /** Whether the user only sees the queues of some teams. */
+    isMember: () => current?.teams !== undefined && current.global_role === undefined,
     /** @param {Session} session */
     begin: (session) => set(session, 'in'),
     /** Call this when the API responds that a login is required. */
     forget: () => set(undefined, 'ended'),
     /** Logs out. If the API is unavailable, rejects and leaves the session active. */
     end: async () => {
-      await post('/v0/logout').catch((/** @type {unknown} */ error) => {
+      // The token of a link stays valid, and this browser only forgets it.
+      const ending = isOfLink(current) ? Promise.resolve() : post('/v0/logout');
+      await ending.catch((/** @type {unknown} */ error) => {
         // The session has ended already, or was never stored and ends by itself. Drop its token anyway.
         if (!needsLogin(error)) throw error;
       });
@@ -138,11 +166,12 @@ export function withSession(page, login) {
   const { text } = page.text;
   function askIfPrivate() {
     if (!isPrivate()) return;
-    const advice = hasLoginLink() ? text('login.link') : text('login.outside');
-    if (session.isFromOutside()) page.notices.show('session', { tone: 'info', text: advice });
-    else void askLogin(text('login.private'));
+    if (hasLoginLink()) remember(WANTED, location.pathname + location.search + location.hash);
+    if (session.isFromOutside()) page.notices.show('session', { tone: 'info', text: text('login.outside') });
+    else void askLogin(text(hasLoginLink() ? 'login.link' : 'login.private'));
   }
   const session = createSession(page, askIfPrivate);
+  guideMembers(session);
   session.onChange((how) => {
     if (how === 'ended') askIfPrivate();
     if (how === 'in' && isPrivate() && !session.isViewer())
@@ -213,12 +242,14 @@ export function startDrawing({ text: { text, known }, notices, session, announce
   const logOut = () => attempt('logout', session.end, (why) => text('logout.failed', { why }));
 
   /** @param {Session} current */
-  function name({ name: full, role, via }) {
+  function name({ name: full, role, via, teams, global_role: global }) {
     const said = via ? full.slice(via.length + 1) : full;
-    const inWords = known(`role.${role}`, role);
+    const nameOf = (/** @type {string} */ one) => known(`role.${one}`, one);
+    const ofTeams = teams?.map((one) => text('role.in', { role: nameOf(one.role), team: one.team }));
+    const inWords = ofTeams ? [...(global ? [nameOf(global)] : []), ...ofTeams].join(', ') : nameOf(role);
     return html`
       <p class="who-name line small" title="${said}, ${inWords}">
-        ${icon('user')}${foreignText(said, 'cut firm')}<span class="quiet">${inWords}</span>
+        ${icon('user')}${foreignText(said, 'cut firm')}<span class="quiet cut">${inWords}</span>
       </p>
     `;
   }
@@ -226,7 +257,7 @@ export function startDrawing({ text: { text, known }, notices, session, announce
   // Login and logout share one button, so that focus is preserved.
   const who = () => {
     const current = session.current();
-    if (current?.via) return name(current);
+    if (current?.via && !isOfLink(current)) return name(current);
     return html`
       ${current ? name(current) : nothing}
       ${button(current ? text('logout') : [icon('user'), logIn.text], current ? logOut : logIn.run)}
