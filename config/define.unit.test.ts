@@ -57,7 +57,7 @@ test.each<[string, object, string]>([
   [
     'an unknown option',
     { kinds: [order], mystery: '' },
-    'Use kinds, broker, sources, services, around, listeners, notify, keep, settings, programs, compose, databaseUrl, databasePassword',
+    'Use kinds, broker, sources, services, around, listeners, notify, teams, keep, settings, programs, compose, databaseUrl, databasePassword',
   ],
   [
     'two kinds with one path',

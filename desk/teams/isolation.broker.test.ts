@@ -188,11 +188,15 @@ function callsOf(route: Route, nth: 0 | 1, twinOfPreview: string): Call[] {
   );
 }
 
-/** Removes what differs between any two requests, and what the caller has sent. */
+/** Removes what differs between any two requests. An answer may only name zebra if the request does. */
 function comparable({ status, text }: Answer, { url, body }: Call): string {
   const sent = `${decodeURIComponent(url)} ${JSON.stringify(body)}`;
   const ids = sent.match(/[\da-f]{8}-[\da-f-]{27}/g) ?? [];
-  const stable = text.replaceAll(/"(as_of|preview|from|since)":"[^"]+"|"bars":\[.*\]|"seconds":\d+/g, '');
+  if (!sent.includes('zebra')) expect(text, sent).not.toMatch(/zebra/i);
+  const stable = text
+    .replaceAll(/"(as_of|preview|from|since)":"[^"]+"|"bars":\[.*\]|"seconds":\d+/g, '')
+    // The suggestion for an unknown field depends on how that is spelled.
+    .replace(/The nearest one is \S+/, '');
   const echoed = ids.reduce((all, id) => all.replaceAll(id, 'ID'), stable);
   return `${status} ${/zebr[au]/.test(sent) ? echoed.replaceAll('zebru', 'zebra') : echoed}`;
 }
@@ -236,7 +240,6 @@ test("a member gets the same answer for another team's IDs and filters as for on
       const answer = await send(call);
       expect(answer, JSON.stringify(call)).toBe(await send(twins[n] as Call));
       expect(answer, JSON.stringify(call)).not.toMatch(/^5/);
-      if (!JSON.stringify(call).includes('zebra')) expect(answer, JSON.stringify(call)).not.toMatch(/zebra/i);
     }
   }
   expect(await rowsOfOthers()).toEqual(before);

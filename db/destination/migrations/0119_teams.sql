@@ -1,3 +1,6 @@
+set local lock_timeout = '500ms';
+lock table ingestion.operations, ingestion.previews, ingestion.users, ingestion.api_tokens, ingestion.audit;
+
 -- A user or a token without teams is global.
 alter table ingestion.users add column teams text[] check (cardinality(teams) > 0);
 alter table ingestion.api_tokens add column teams text[] check (cardinality(teams) > 0);
@@ -25,7 +28,6 @@ update ingestion.operations o
 -- These two columns are null unless the row is only about the letters of those queues.
 alter table ingestion.previews add column queues text[];
 alter table ingestion.audit add column queues text[];
-create index audit_of_queues on ingestion.audit (id) where queues is not null;
 
 -- Has a row while an operator has paused or stopped the retries of the letters that die in a queue. `queue` is written like `messages.died_in`.
 create table ingestion.retry_controls (
