@@ -53,6 +53,7 @@ const TABLES = {
   'dead-letters': "Another program's dead letters",
   explaining: 'Explaining and filtering dead letters',
   'virtual-hosts': 'One desk for many virtual hosts',
+  teams: 'One desk for many teams',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   triggers: 'Bulk writes to an attached table',
   keeping: 'Keeping data and results',

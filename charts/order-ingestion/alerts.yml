@@ -349,7 +349,7 @@ groups:
   - name: queues
     rules:
       - alert: QueueHasDeadLetters
-        expr: max by (vhost, queue) (storefront_queue_dead_letters) > 0
+        expr: max by (vhost, queue, team) (storefront_queue_dead_letters) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -359,7 +359,7 @@ groups:
           runbook: docs/reference/alerts.md, section QueueHasDeadLetters
 
       - alert: QueueDeadLettersOld
-        expr: max by (vhost, queue) (storefront_queue_oldest_dead_letter_seconds) > 86400
+        expr: max by (vhost, queue, team) (storefront_queue_oldest_dead_letter_seconds) > 86400
         labels: { severity: warning }
         annotations:
           summary: Dead letters of queue {{ $labels.queue }} in virtual host {{ $labels.vhost }} have waited for more than a day.
@@ -369,7 +369,7 @@ groups:
 
       - alert: QueueRetriesHigh
         # With long delays, a service can fail for hours before its first letter is dead.
-        expr: max by (vhost, queue) (storefront_queue_retrying_letters) > 100
+        expr: max by (vhost, queue, team) (storefront_queue_retrying_letters) > 100
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -60,6 +60,7 @@ const ROUTES = {
   operator: [
     ...['redrive', 'discard', 'restore', 'rebuild', ':message_id/edit'].map((act) => `POST /v0/dead-letters/${act}`),
     ...['pause', 'resume', 'cancel'].map((change) => `POST /v0/operations/:id/${change}`),
+    ...['pause', 'stop', 'resume'].map((change) => `POST /v0/retries/${change}`),
     ...['POST /v0/lanes/:name/pause', 'POST /v0/lanes/:name/resume', 'POST /v0/held-groups/:message_id/release'],
     ...['POST /v0/erasures', 'GET /v0/erasures/:id', 'POST /v0/messages/retry'],
     ...['POST /v0/keyed-schedules/:id/run', 'POST /v0/keyed-schedules/:id/remove'],
