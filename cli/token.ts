@@ -25,7 +25,7 @@ token
   .option(
     '--team <name>',
     'limits the role to the queues of this team. It can be repeated',
-    (name: string, earlier: string[] = []) => [...earlier, name],
+    (name: string, earlier: string[] | undefined) => [...(earlier ?? []), name],
   )
   .option('--expires <time>', 'how long it is valid, such as 12h, 90d or 1y', '90d')
   .action(async (name: string, options: { role: ApiToken['role']; team?: string[]; expires: string }) =>

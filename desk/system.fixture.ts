@@ -7,7 +7,15 @@ import { silent } from '../apis/web/dead-letters/letters.fixture.ts';
 import { startOperation } from '../db/destination/dead-letters/commands.ts';
 import { createWebPool } from '../db/destination/pool.ts';
 import { hasRow } from '../db/pool.ts';
-import { type ConfigDefinition, deadLettersOf, defineConfig, defineKind, startConsumer, startWeb, Type } from '../index.ts';
+import {
+  type ConfigDefinition,
+  deadLettersOf,
+  defineConfig,
+  defineKind,
+  startConsumer,
+  startWeb,
+  Type,
+} from '../index.ts';
 import type { AnyKind } from '../messages/message-kind.ts';
 import { openConnection } from '../rabbitmq/connection.ts';
 import { keepRawProperties } from '../rabbitmq/raw-properties.ts';
@@ -47,7 +55,10 @@ interface Setup {
   prepare?: (channel: ConfirmChannel, url: string) => Promise<object | undefined>;
 }
 
-export async function startSystem(broker: RunningBroker, { kinds, teams = {}, prepare, hasOwnQueues = true }: Setup = {}) {
+export async function startSystem(
+  broker: RunningBroker,
+  { kinds, teams = {}, prepare, hasOwnQueues = true }: Setup = {},
+) {
   const closers = createClosers(silent);
   const [vhost, database] = await Promise.all([createVhost(broker), createEndput()]);
   closers.push('servers', () => Promise.all([vhost.delete(), database.drop()]).then(() => undefined));

@@ -345,7 +345,7 @@ groups:
           action: Reproduce the crash with the body of the dead letter, fix the handler, and redrive it.
           runbook: docs/reference/alerts.md, section ConsumerCrashedOnMessage
 
-  # These alerts are about the queues of other programs. Alertmanager can route them to each team by the labels `vhost` and `queue`.
+  # These alerts are about the queues of other programs. Alertmanager can route them to each team by the labels `team`, `vhost` and `queue`.
   - name: queues
     rules:
       - alert: QueueHasDeadLetters

@@ -59,7 +59,10 @@ async function printDryRun(
     ...unplanned.map((kind) => `kind ${kind} names its queue or its broker, so this plan lacks it. doctor checks it`),
     ...[...teams.keys()].flatMap((team) => (owning.has(team) ? [] : `team ${team} owns none of these queues`)),
   ];
-  if (json) return print(escapedJson({ virtual_hosts: plans, notes }, 2));
+  if (json) {
+    print(escapedJson({ virtual_hosts: plans, notes }, 2));
+    return;
+  }
   const width = widthOfOutput();
   const hasHosts = [...kinds.values()].some(({ reads }) => reads?.queue.virtualHosts);
   print(

@@ -82,7 +82,7 @@ test("a member's pause survives a restart, in which a config replaces the flags"
   expect(listed).toMatch(/billing\.invoices +paused +1 .* token:ci +A deploy\n/);
   expect(listed).not.toContain('mail');
   const statusOf = (pattern: string) =>
-    asMember(second, 'status', '--queue', pattern).catch(({ stdout }: { stdout: string }) => stdout);
+    asMember(second, 'status', '--queue', pattern).catch((error: unknown) => (error as { stdout: string }).stdout);
   expect(await statusOf('billing.*')).toContain('The retries of queue billing.invoices were paused by token:ci');
   expect(await statusOf('*.refunds')).not.toContain('paused');
 

@@ -181,7 +181,7 @@ function callsOf(route: Route, nth: 0 | 1, twinOfPreview: string): Call[] {
   const paths = inPath ? pick(inPath.name).map((value) => path.replace(`{${inPath.name}}`, value)) : [path];
   const queries = parameters
     .filter((one) => one.in === 'query')
-    .flatMap(({ name }) => pick(name).map((value) => `?${new URLSearchParams({ [name]: value })}`));
+    .flatMap(({ name }) => pick(name).map((value) => `?${new URLSearchParams({ [name]: value }).toString()}`));
   const urls = paths.flatMap((one) => ['', ...queries].map((query) => one + query));
   return urls.flatMap((url) =>
     (method === 'GET' ? [undefined] : bodiesOf(route, pick)).map((body) => ({ method, url, body })),

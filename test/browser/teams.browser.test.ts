@@ -52,13 +52,14 @@ describeInChromium('the pages of a desk with teams', (chromium) => {
     const { page, errors } = await visitAs('ada', '/', options);
     await untilQueues(page, ['billing.invoices', 'billing.refunds']);
     expect(await page.locator('body').innerText()).not.toMatch(/zebra/);
-    expect(await page.locator('.sections a:visible').allInnerTexts()).toEqual(['Dead-letter desk']);
+    const links = page.locator('.sections a:visible');
+    await eventually(async () => expect(await links.allInnerTexts()).toEqual(['Dead-letter desk']));
     await expectTidy(page);
 
     await page.getByRole('link', { name: 'Dead-letter desk' }).click();
     await eventually(async () => expect(await rows(page).count()).toBe(2));
     expect(await page.locator('body').innerText()).not.toMatch(/zebra/);
-      await page.screenshot({ path: `/tmp/s-letters${'viewport' in options}.png`, fullPage: true });
+    await page.screenshot({ path: `/tmp/s-letters${'viewport' in options}.png`, fullPage: true });
     expect(errors()).toEqual([]);
   });
 

@@ -28,7 +28,7 @@ export async function startIdentityProvider() {
   function logIn(query: URLSearchParams): string {
     const code = randomUUID();
     identities.set(code, next);
-    return `${query.get('redirect_uri')}?${new URLSearchParams({ code, state: query.get('state') ?? '' })}`;
+    return `${query.get('redirect_uri')}?${new URLSearchParams({ code, state: query.get('state') ?? '' }).toString()}`;
   }
 
   function answerTo(path: string, form: URLSearchParams): object {

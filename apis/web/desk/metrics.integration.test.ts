@@ -18,7 +18,7 @@ function startScraping(teams = NO_TEAMS) {
     const found: Record<string, number[]> = {};
     for (const { name, values } of await registry.getMetricsAsJSON())
       for (const { labels, value } of values)
-        (found[`${labels.vhost} ${labels.queue} ${labels.team}`.trim()] ??= []).push(
+        (found[`${labels.vhost} ${labels.queue} ${labels.team ?? ''}`.trim()] ??= []).push(
           name.endsWith('seconds') ? Math.floor(value / 3_600) : value,
         );
     return found;
@@ -68,7 +68,7 @@ test("an operator's redrive does not count as a retry", async () => {
 });
 
 const seriesOf = (queue: string, dead: number) => ({
-  labels: { vhost: '/', queue, team: '' },
+  labels: { vhost: '/', queue },
   dead,
   retrying: 0,
   firstDiedAt: 0,

@@ -13,12 +13,12 @@ import type { Services } from '../services.ts';
 
 /** A queue's name comes from the headers of a letter, so publishers could add any number of series. */
 const MAX_QUEUES = 5_000;
-const OTHER_QUEUES = { vhost: '', queue: '(other)', team: '' };
+const OTHER_QUEUES = { vhost: '', queue: '(other)' };
 /** How long a queue without letters reads 0 before its series end, in milliseconds. Temporary queues would otherwise pile up. */
 const ZERO_FOR = 86_400_000;
 
 interface Series {
-  labels: Record<'vhost' | 'queue' | 'team', string>;
+  labels: { vhost: string; queue: string; team?: string };
   dead: number;
   retrying: number;
   /** In epoch milliseconds, like `seenAt`. Infinity if no letter is dead. */
@@ -58,7 +58,7 @@ export function exportQueues(
   const gauges = {
     dead: gauge(
       'storefront_queue_dead_letters',
-      'Letters that died in a queue of another program, and wait for an operator. Once a queue has no letters, it reads 0 for a day or until a restart. A queue has a series for each team that owns it, or one with an empty team.',
+      'Letters that died in a queue of another program, and wait for an operator. Once a queue has no letters, it reads 0 for a day or until a restart. A queue has a series for each team that owns it, or one without that label.',
     ),
     retrying: gauge(
       'storefront_queue_retrying_letters',
@@ -80,10 +80,9 @@ export function exportQueues(
       const { name, virtualHost } = addressOf(queue, [kind]);
       const teams = teamsOf(queue);
       const values = { dead, retrying, firstDiedAt: firstDiedAt?.getTime() ?? Infinity, seenAt: now };
-      return (teams.length > 0 ? teams : ['']).map((team) => ({
-        labels: { vhost: virtualHost, queue: name, team },
-        ...values,
-      }));
+      const labels = { vhost: virtualHost, queue: name };
+      if (teams.length === 0) return [{ labels, ...values }];
+      return teams.map((team) => ({ labels: { ...labels, team }, ...values }));
     });
     series = nextSeries(series, found, now);
   }

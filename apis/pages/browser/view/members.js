@@ -13,12 +13,10 @@ function pageInstead() {
 
 /** Leads a member away from the pages that would refuse them, and hides the links to those. @param {import('./session.js').PageSession} session */
 export function guideMembers(session) {
-  session.onChange(() => {
-    const isMember = session.isMember();
-    const instead = isMember ? pageInstead() : undefined;
-    if (instead !== undefined) location.replace(instead);
-    for (const link of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('.sections a')))
-      if (GLOBAL_PAGES.includes(link.getAttribute('href') ?? '') || link.dataset.text === 'nav.messages')
-        link.hidden = isMember;
-  });
+  const isMember = session.isMember();
+  const instead = isMember ? pageInstead() : undefined;
+  if (instead !== undefined) location.replace(instead);
+  for (const link of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('.sections a')))
+    if (GLOBAL_PAGES.includes(link.getAttribute('href') ?? '') || link.dataset.text === 'nav.messages')
+      link.hidden = isMember;
 }

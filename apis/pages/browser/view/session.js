@@ -1,7 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { onDemand } from './dialog.js';
 import { button, byId, draw, foreignText, icon } from './html.js';
-import { guideMembers } from './members.js';
 import { recall, remember, storageKey } from './remembered.js';
 import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
 
@@ -171,8 +170,11 @@ export function withSession(page, login) {
     else void askLogin(text(hasLoginLink() ? 'login.link' : 'login.private'));
   }
   const session = createSession(page, askIfPrivate);
-  guideMembers(session);
+  const guideMembers = onDemand(page, async () => (await import('./members.js')).guideMembers);
+  let hasHadMember = false;
   session.onChange((how) => {
+    hasHadMember ||= session.isMember();
+    if (hasHadMember) void guideMembers(session);
     if (how === 'ended') askIfPrivate();
     if (how === 'in' && isPrivate() && !session.isViewer())
       page.notices.show('role', { tone: 'info', text: text('login.no-role') });
