@@ -5,7 +5,7 @@ import { sampleOf } from '../../messages/sample.ts';
 import type { MoreMetrics } from '../../runtime/lifecycle.ts';
 import { createHttpServer } from '../http/http-server.ts';
 import { registerIntake } from './accept.ts';
-import { registerBalance } from './balance/balance.ts';
+import { registerBalance } from './balance/route.ts';
 import { registerUnaccounted } from './balance/unaccounted.ts';
 import { registerDeadLetters } from './dead-letters/dead-letters.ts';
 import { registerExplanation } from './desk/explanation.ts';

@@ -1,4 +1,3 @@
-import { EVERYTHING } from '../../../db/destination/dead-letters/scope.ts';
 import type { Drift } from '../../../tables/schema/drift.ts';
 import { type LaneState, readLanes } from '../../../db/destination/lanes.ts';
 import { describeLoss, type Loss, readLosses } from '../../../db/destination/recovery/losses.ts';
@@ -7,23 +6,17 @@ import { readVerifications, type Verification } from '../../../tables/verify/ver
 import type { Pool } from '../../../db/pool.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import { shareReading } from '../../../runtime/abort.ts';
-import type { HttpServer } from '../../http/http-server.ts';
 import type { TableResult } from '../../../tables/verify/result.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { HTTP_SOURCE } from '../../../messages/outgoing.ts';
 import { shownKeyOf } from '../../../messages/table-patterns.ts';
 import type { Services } from '../services.ts';
-import { FOR_TEAMS } from '../access/guard.ts';
 import { sumOf } from '../by-kind.ts';
-import { chosenAccess, QueueQuery } from '../desk/queue-choice.ts';
-import type { QueueViewReader } from '../desk/queue-view.ts';
 import type { ReceivingSource } from '../plugin.ts';
-import { onDestination } from '../requests.ts';
 import { nothingOf, shownTotals } from '../totals/shown.ts';
 import { type SchedulerCounts, restingOf } from '../scheduler/counts.ts';
-import { balanceOfSources } from './part.ts';
 import { createReceivedReader, exportReceived, receivedBalanceOf, type ReceivedSource } from './received.ts';
-import { Balance } from './schema.ts';
+import type { Balance } from './schema.ts';
 import { readSources, sentBy, type SourceAnswer, type StoppedTable } from './source-apis.ts';
 import { judgeBalance, judgeSource, waitsFor } from './verdict.ts';
 
@@ -71,35 +64,6 @@ export function createBalanceReader(
     return { ...balance, ...queues.note };
   }
   return shareReading(read, (took) => SHARED_FOR - took);
-}
-
-export function registerBalance(
-  app: HttpServer,
-  { guard }: Services,
-  read: () => Promise<Balance>,
-  readView: QueueViewReader,
-): void {
-  const schema = {
-    tags: ['balance'],
-    summary:
-      'Check for each source that rows = unpublished + in flight + scheduled + blocked + stored + dead + discarded + filtered + replaced',
-    description:
-      'Nothing is in flight in a quiet system, so remaining rows are unaccounted for. If rows are missing, it takes 12 s ' +
-      'with empty queues until the system counts as quiet. Repeat the request until then. If you choose queues, it only has ' +
-      'their dead-letter queues. A member of teams only gets those that hold no letters of others.',
-    querystring: QueueQuery,
-    response: { 200: Balance },
-  };
-  app.get('/v0/balance', { onRequest: guard.reading, config: FOR_TEAMS, schema }, async (request) => {
-    const access = await chosenAccess(guard, request, request.query);
-    const balance = await onDestination(read);
-    if (access.scope === EVERYTHING) return balance;
-    const { deadLetterQueues } = await readView(access);
-    return balanceOfSources(
-      balance,
-      new Set(deadLetterQueues.flatMap(({ source, isShared }) => (isShared ? [] : source))),
-    );
-  });
 }
 
 export function withShownKeys(kinds: Kinds, verification: Verification<TableResult>): Verification<TableResult> {

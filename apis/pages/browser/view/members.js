@@ -11,9 +11,8 @@ function pageInstead() {
   return `${words ? `desk?${new URLSearchParams({ search: words })}` : 'queues'}${location.hash}`;
 }
 
-/** Leads a member away from the pages that would refuse them, and hides the links to those. @param {import('./session.js').PageSession} session */
-export function guideMembers(session) {
-  const isMember = session.isMember();
+/** Leads a member away from the pages that would refuse them, and hides the links to those. @param {boolean} isMember */
+export function guideMembers(isMember) {
   const instead = isMember ? pageInstead() : undefined;
   if (instead !== undefined) location.replace(instead);
   for (const link of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('.sections a')))

@@ -174,7 +174,7 @@ export function withSession(page, login) {
   let hasHadMember = false;
   session.onChange((how) => {
     hasHadMember ||= session.isMember();
-    if (hasHadMember) void guideMembers(session);
+    if (hasHadMember) void guideMembers(session.isMember());
     if (how === 'ended') askIfPrivate();
     if (how === 'in' && isPrivate() && !session.isViewer())
       page.notices.show('role', { tone: 'info', text: text('login.no-role') });
