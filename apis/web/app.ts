@@ -124,12 +124,13 @@ export async function createApp(
   registerSchedules(app, desk);
   registerKeyedSchedules(app, desk);
   exportSchedulerMetrics(services);
-  const readView = createQueueViewReader(desk, createQueueLister(desk, parts, health.readFacts));
+  const listQueues = createQueueLister(desk, parts, health.readFacts);
+  const readView = createQueueViewReader(desk, listQueues);
   registerOverview(app, desk, health.readFacts, readView);
   registerHistory(app, desk);
   exportKinds(services, health.readKinds);
   exportQueues(desk);
-  registerBalance(app, desk, health.readBalance, readView);
+  registerBalance(app, desk, health.readBalance, listQueues);
   registerQueues(app, desk, readView);
   registerRetries(app, desk, readView);
   const listings = parts.flatMap(({ sourceListing }) => sourceListing ?? []);

@@ -52,15 +52,16 @@ async function fill(system: System, channel: ConfirmChannel): Promise<void> {
 }
 
 const BUSIEST = nameOf(0);
+const OF_BOTH = ['/dead-letters/summary', '/balance'];
 const PAGES = {
   'the first page': ['/queues', '/overview'],
-  'all dead letters': ['/dead-letters?limit=50', '/dead-letters/groups', '/dead-letters/summary', '/operations'],
+  'all dead letters': ['/dead-letters?limit=50', '/dead-letters/groups', '/operations', ...OF_BOTH],
   'the page of the busiest queue': [
+    ...OF_BOTH,
     ...[`/queue?name=${BUSIEST}`, `/queue/deaths?name=${BUSIEST}`, `/operations?queue=${BUSIEST}`],
     ...['/dead-letters', '/dead-letters/groups', '/dead-letters/explanation'].map((path) => `${path}?queue=${BUSIEST}`),
   ],
   'a search for one invoice': ['/dead-letters?limit=50&q="INV-10"'],
-  'the balance': ['/balance'],
   'the audit log': ['/audit'],
 };
 

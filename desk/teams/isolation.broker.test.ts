@@ -267,6 +267,7 @@ test('nothing that a member reads changes while another team works', async () =>
     Object.fromEntries(await Promise.all(calls.map(async (call) => [call.url, await send(call)] as const)));
   const totalOf = async () =>
     ((await admin.get('/v0/overview')).json.kinds as { dead: number }[]).reduce((sum, { dead }) => sum + dead, 0);
+  await eventually(async () => expect((await member.get('/v0/balance')).text).toContain('billing.invoices.dlq'));
   const [before, total] = [await readAll(), await totalOf()];
   expect(JSON.stringify(before)).not.toMatch(/zebra/i);
   expect(before['/v0/dead-letters/summary']).toContain('"kind":"letters","dead":5,"discarded":1');
