@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
 import { loadProjectSettings } from '../config/project-settings.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { checkDeskFlags, type DeskFlags, withDeskFlags } from './desk/flags.ts';
+import { checkDeskFlags, configOption, type DeskFlags, withDeskFlags } from './desk/flags.ts';
 import { print } from './output.ts';
 
 type Switch = 'dryRun' | 'json' | 'definitions' | 'printConfig' | 'giveBack' | 'removeQueues' | 'yes';
@@ -10,12 +10,11 @@ type Flags = DeskFlags & { queue?: string; config?: string } & Partial<Record<Sw
 export const desk = withDeskFlags(new Command('desk'))
   .description('finds the dead-letter queues of RABBITMQ_URL, and runs retries and a dashboard for them in one process')
   .addOption(
-    new Option(
-      '--config <file>',
-      'runs this config instead of the flags, such as the output of --print-config',
-    ).conflicts([
-      ...['take', 'vhost', 'leave', 'team', 'retry', 'noRetry', 'watch', 'hide', 'link'],
-      ...['printConfig', 'giveBack', 'removeQueues', 'definitions'],
+    configOption('runs this config instead of the flags, such as the output of --print-config').conflicts([
+      'printConfig',
+      'giveBack',
+      'removeQueues',
+      'definitions',
     ]),
   )
   .addOption(

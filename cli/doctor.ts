@@ -5,18 +5,21 @@ import { resolvePrefixed } from '../config/settings.ts';
 import { loadProjectSettings, readDotEnv } from '../config/project-settings.ts';
 import type { Finding } from '../doctor/finding.ts';
 import { ROOT } from '../runtime/data-folder.ts';
-import { checkDeskFlags, type DeskFlags, withDeskFlags } from './desk/flags.ts';
+import { checkDeskFlags, configOption, type DeskFlags, withDeskFlags } from './desk/flags.ts';
 import { openProject } from './project.ts';
 import { isError } from '../runtime/errors.ts';
 
+type Flags = DeskFlags & { config?: string };
+
 export const doctor = withDeskFlags(new Command('doctor'))
   .description('checks the settings and every server that they name, and says what to do')
+  .addOption(configOption('checks desk --config with this file'))
   .option('--json', 'prints the findings as JSON')
   .addHelpText(
     'after',
     '\nThe command changes nothing. With the flags of desk, it checks that command instead of a config.\nExit code: 0 if there are no problems, 1 if something has to be fixed. Warnings do not count.',
   )
-  .action(async ({ json = false, ...flags }: DeskFlags & { json?: boolean }) => {
+  .action(async ({ json = false, ...flags }: Flags & { json?: boolean }) => {
     checkDeskFlags(flags);
     const ofFile = readDotEnv().warnings.map((message): Finding => ({
       subject: 'settings',
@@ -44,13 +47,13 @@ const NO_CONFIG: Config = {
 };
 
 /** Without a config, only `desk` can use a broker. */
-async function isOfDesk({ take, vhost }: DeskFlags): Promise<boolean> {
+async function isOfDesk({ take, vhost, config }: Flags): Promise<boolean> {
   const { findConfig } = await import('../config/toolchain.ts');
   const hasBroker = Boolean(resolvePrefixed({ ...readDotEnv().values, ...process.env }).RABBITMQ_URL);
-  return (take ?? vhost) !== undefined || (hasBroker && findConfig(ROOT) === undefined);
+  return (take ?? vhost ?? config) !== undefined || (hasBroker && findConfig(ROOT) === undefined);
 }
 
-async function examineDesk(flags: DeskFlags): Promise<Finding[]> {
+async function examineDesk(flags: Flags): Promise<Finding[]> {
   return (await import('./desk/doctor.ts')).examineDesk(
     { take: ['*'], ...flags },
     loadProjectSettings(false, { isQuiet: true }),

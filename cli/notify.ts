@@ -9,8 +9,9 @@ notify
   .command('test')
   .description('posts a test notification to each channel, and exits with code 1 if one of them fails')
   .argument('[channels...]', 'names of channels, such as slack (default: all)')
-  .action(async (names: string[]) => {
-    const { env, config } = await openProject();
+  .option('--config <file>', 'uses this config, as desk --config does')
+  .action(async (names: string[], { config: file }: { config?: string }) => {
+    const { env, config } = await openProject(false, { file });
     const { faultsOfCredentials } = await import('../messages/channels.ts');
     const { post } = await import('../apis/web/notifications/post.ts');
     const { testReport } = await import('../apis/web/notifications/report.ts');

@@ -11,13 +11,13 @@ import { ROOT } from '../runtime/data-folder.ts';
 /** Loads the current project's config and settings. If `isLauncher` is set, ignores settings from an already running system. */
 export async function openProject(
   isLauncher = false,
-  { isQuiet = false } = {},
+  { isQuiet = false, file }: { isQuiet?: boolean; file?: string | undefined } = {},
 ): Promise<{ config: Config; env: NodeJS.ProcessEnv }> {
   // Imported lazily to keep --help fast.
   const { loadConfig } = await import('../plugins/preset/load.ts');
   const { environmentOf } = await import('../config/define.ts');
   loadProjectSettings(isLauncher, { isQuiet });
-  const config = await loadConfig().catch(async (error: unknown) => {
+  const config = await loadConfig(file).catch(async (error: unknown) => {
     // Print the suppressed warnings, because a malformed line in `.env` may have caused this error.
     if (isQuiet) printEnvWarnings();
     for (const warning of await warningsOfLocalEnv()) process.stderr.write(`${warning}\n`);

@@ -1,6 +1,6 @@
 // Implements `desk --dry-run`.
 import { type Config, environmentOf } from '../../config/define.ts';
-import { type DryRunOfHost, type PlannedService, readDryRun } from '../../desk/plan/dry-run.ts';
+import { type DryRun, type DryRunOfHost, type PlannedService, readDryRun } from '../../desk/plan/dry-run.ts';
 import { defineConfig } from '../../index.ts';
 import type { Teams } from '../../messages/teams.ts';
 import { type Column, escapedJson, section, table, wrap } from '../api-client/text.ts';
@@ -23,6 +23,9 @@ const columnsOf = (teams: Teams): Column<PlannedService>[] => [
   ...(teams.size > 0 ? [{ title: 'team', of: (one: PlannedService) => one.teams.join(', ') || '(none)' }] : []),
   { title: 'retries', of: describeRetries, isText: true },
 ];
+
+export const describeUnused = ({ team, pattern }: DryRun['unused_patterns'][number]): string =>
+  `the pattern ${escapedJson(pattern)} of team ${team} matches no queue whose letters we would get`;
 
 function describeHost(plan: DryRunOfHost, teams: Teams, width: number): string[] {
   return describePlan(plan, width, 'DEAD-LETTER QUEUES THAT WE WOULD TAKE', [
@@ -53,11 +56,10 @@ async function printDryRun(
   const { kinds, teams } = config;
   const found = await readDryRun(environmentOf(config, given), kinds, teams);
   const { virtual_hosts: plans, unplanned_kinds: unplanned } = found;
-  const owning = new Set(plans.flatMap((plan) => ('error' in plan ? [] : plan.services.flatMap((one) => one.teams))));
   const notes = [
     ...warnings,
     ...unplanned.map((kind) => `kind ${kind} names its queue or its broker, so this plan lacks it. doctor checks it`),
-    ...[...teams.keys()].flatMap((team) => (owning.has(team) ? [] : `team ${team} owns none of these queues`)),
+    ...found.unused_patterns.map(describeUnused),
   ];
   if (json) {
     print(escapedJson({ virtual_hosts: plans, notes }, 2));

@@ -108,6 +108,20 @@ export const withDeskFlags = (command: Command): Command =>
       addLink,
     );
 
+/** A config replaces all flags. */
+export const configOption = (description: string): Option =>
+  new Option('--config <file>', description).conflicts([
+    'take',
+    'vhost',
+    'leave',
+    'team',
+    'retry',
+    'noRetry',
+    'watch',
+    'hide',
+    'link',
+  ]);
+
 /** Throws a `ConfigurationError` if a flag would have no effect. */
 export function checkDeskFlags({ take, leave, team, retry, noRetry: exempt, watch, hide, link }: DeskFlags): void {
   if (!take && (leave ?? team ?? retry ?? exempt ?? watch ?? hide ?? link))

@@ -27,13 +27,13 @@ async function startServices(channel: ConfirmChannel) {
 test('--dry-run prints what the flags would take, with retries and teams, and needs no database', async () => {
   const { vhost, channel } = await openWorld();
   await startServices(channel);
-  const flags = [...FLAGS, '--no-retry', '*.refunds', '--team', 'typo=biling.*', '--dry-run'];
+  const flags = [...FLAGS, '--no-retry', '*.refunds', '--team', 'billing=biling.*', '--dry-run'];
   const printed = await desk({ RABBITMQ_URL: vhost.url }, ...flags);
   expect(printed).toMatch(/billing\.invoices +billing +2 deliveries, delays 100ms\n/);
   expect(printed).toMatch(/billing\.refunds +billing +none\n/);
   expect(printed).toMatch(/mail +\(none\) +2 deliveries/);
   expect(printed).not.toMatch(/legacy\.fax +\(none\)/);
-  expect(printed).toContain('team typo owns none of these queues');
+  expect(printed).toContain('the pattern "biling.*" of team billing matches no queue');
   expect((await channel.checkQueue('mail.dlq')).consumerCount).toBe(0);
 });
 
@@ -72,8 +72,13 @@ test("a member's pause survives a restart, in which a config replaces the flags"
   onTestFinished(() => rm(folder, { recursive: true }));
   const file = join(folder, 'desk.config.mjs');
   const source = await desk(env, ...FLAGS, '--print-config');
-  await writeFile(file, source.replace("'order-ingestion'", "'../../dist/index.js'"));
+  // A handwritten config lacks these two lines, and must get the same defaults as the flags.
+  const short = source.replaceAll(/^ {2}(broker|settings):.*\n/gm, '');
+  await writeFile(file, short.replace("'order-ingestion'", "'../../dist/index.js'"));
   const second = await startDesk(env, ['--config', file]);
+  expect(await runCommand('doctor', { ...env, WEB_HTTP_PORT: String(second.port) }, '--config', file)).toContain(
+    '0 problems, 0 warnings',
+  );
   for (const queue of ['billing.refunds', 'mail']) send(queue, 'later');
   await eventually(() => expect([countsOf('billing.refunds'), countsOf('mail')]).toEqual([{ later: 2 }, { later: 2 }]));
   expect(countsOf('billing.invoices')).toEqual({ held: 1 });

@@ -161,6 +161,24 @@ test('a retry that waits for a deleted virtual host does not delay other retries
   await eventually(() => expect(home.service.counts()).toEqual({ hopeless: 2 }));
 });
 
+test('--leave keeps a virtual host out, and status says that we still hold its letters', async () => {
+  const { env, addVhost, all } = await openBroker();
+  const [home, left] = [await addVhost('home'), await addVhost('left')];
+  const first = await startDesk(env, [...all, '--take', 'billing.dlq']);
+  left.send('hopeless');
+  await eventually(async () => expect(await deadByQueue(first)).toMatchObject({ [`billing@${left.name}`]: 1 }));
+  expect(await first.overview()).not.toContain('do not read it');
+  await first.stop();
+
+  const second = await startDesk(env, [...all, '--take', 'billing.dlq', '--leave', `*@${left.name}`]);
+  for (const host of [left, home]) host.send('hopeless');
+  await eventually(async () => expect(await deadByQueue(second)).toMatchObject({ billing: 1 }));
+  await eventually(async () =>
+    expect(await second.overview()).toContain(`We hold letters of virtual host ${left.name}, but do not read it`),
+  );
+  expect(await left.channel.checkQueue('billing.dlq')).toMatchObject({ messageCount: 1, consumerCount: 0 });
+});
+
 test('doctor checks each virtual host with the flags of desk', async () => {
   const { env, addVhost, all } = await openBroker();
   const [home, closed] = [await addVhost('home'), await addVhost('closed', { isAllowed: false })];

@@ -29,6 +29,8 @@ export interface DryRun {
   virtual_hosts: (DryRunOfHost | ClosedHost)[];
   /** These kinds name one queue, or have a broker of their own. */
   unplanned_kinds: string[];
+  /** These patterns of teams match none of the planned queues. */
+  unused_patterns: { team: string; pattern: string }[];
 }
 
 function servicesOf(plan: Plan, { readerOf }: ReadQueue, { virtualHost }: Look, teams: Teams): PlannedService[] {
@@ -46,6 +48,14 @@ function servicesOf(plan: Plan, { readerOf }: ReadQueue, { virtualHost }: Look, 
     }),
   );
   return [...new Map(services.map((one) => [one.queue, one])).values()].sort((a, b) => (a.queue < b.queue ? -1 : 1));
+}
+
+function unusedPatterns(teams: Teams, plans: DryRun['virtual_hosts']): DryRun['unused_patterns'] {
+  const addresses = plans.flatMap((plan) =>
+    'error' in plan ? [] : plan.services.map(({ queue }) => ({ name: queue, virtualHost: plan.virtual_host })),
+  );
+  const isUnused = (pattern: string) => !addresses.some((address) => matchesQueue(pattern, address));
+  return [...teams].flatMap(([team, { queues }]) => queues.filter(isUnused).map((pattern) => ({ team, pattern })));
 }
 
 /** Rejects with a `ConfigurationError` if the broker or its management API cannot be used. */
@@ -74,8 +84,10 @@ export async function readDryRun(env: NodeJS.ProcessEnv, kinds: Kinds, teams: Te
       unmatched: others.filter((name) => !listed.has(name) && !read.readerOf(name)),
     };
   }
+  const plans = await lookAtEach(env, [...kindByHost.keys()].sort(), planOf);
   return {
-    virtual_hosts: await lookAtEach(env, [...kindByHost.keys()].sort(), planOf),
+    virtual_hosts: plans,
+    unused_patterns: unusedPatterns(teams, plans),
     unplanned_kinds: all.flatMap((one) => (planned.includes(one) ? [] : one.kind.name)),
   };
 }

@@ -1,9 +1,10 @@
 // Tells a web process which queues the patterns of a kind take, and which they leave. It stores nothing, and uses the evidence that
 // consumers have stored.
 import { learnVirtualHosts } from '../store/origins.ts';
+import { listKindsWithOpenLetters } from '../store/queue-counts.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
-import { shownName } from '../../messages/virtual-hosts.ts';
+import { shownName, splitKindName } from '../../messages/virtual-hosts.ts';
 import { rivalOf } from '../../rabbitmq/claims.ts';
 import { countQueues } from '../../rabbitmq/count-queues.ts';
 import { type BrokerSettings, brokerOf } from '../../rabbitmq/declare.ts';
@@ -50,6 +51,16 @@ const unreachable = (subject: string, error: string): QueueReport => ({
   hazards: [{ ...unchecked(subject, error), verdict: 'refuse' }],
 });
 
+/** Reports the virtual hosts whose letters we hold, although the flags or the config no longer name them. */
+async function unreadVirtualHosts(pool: Pool, base: AnyKind, listed: readonly string[]): Promise<QueueNotice[]> {
+  return (await listKindsWithOpenLetters(pool, base.name)).flatMap((kind): QueueNotice[] => {
+    const virtualHost = splitKindName(kind)?.virtualHost;
+    if (virtualHost === undefined || listed.includes(virtualHost)) return [];
+    const text = `We hold letters of virtual host ${virtualHost}, but do not read it, so we miss its new failures`;
+    return [{ is: 'note', text: `${text}. Unless it has been deleted, add it to --vhost or to virtualHosts` }];
+  });
+}
+
 function createKindReviewer(kinds: Kinds, base: AnyKind, env: NodeJS.ProcessEnv, pool: Pool): () => Promise<Review> {
   const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
   const reviewerOf = rememberingAll((name: string) =>
@@ -57,7 +68,11 @@ function createKindReviewer(kinds: Kinds, base: AnyKind, env: NodeJS.ProcessEnv,
   );
   const queue = base.reads?.queue;
   const patterns = queue?.virtualHosts;
-  if (!patterns) return reviewerOf(base.name);
+  if (!patterns)
+    return async () => {
+      const { reports, notices } = await reviewerOf(base.name)();
+      return { reports, notices: [...notices, ...(await unreadVirtualHosts(pool, base, []))] };
+    };
   const management = managementOfQueue(queue, rabbitmq);
   const list = shareReading(
     () => listVirtualHosts(management, patterns, queue.leave),
@@ -78,7 +93,8 @@ function createKindReviewer(kinds: Kinds, base: AnyKind, env: NodeJS.ProcessEnv,
         return { reports: [], notices: [{ is: 'note', text }] };
       }),
     );
-    return { reports: reviews.flatMap(({ reports }) => reports), notices: reviews.flatMap(({ notices }) => notices) };
+    const notices = [...reviews.flatMap((one) => one.notices), ...(await unreadVirtualHosts(pool, base, listed))];
+    return { reports: reviews.flatMap(({ reports }) => reports), notices };
   };
 }
 

@@ -1,5 +1,6 @@
 // Reads the queues in which the letters of other programs died, for metrics and notifications. The index `messages_dead_by_queue` lacks
 // the kind, so these statements count in the index, and take the kind from one letter of each group.
+import { TOTALS_NOW } from '../../db/destination/totals.ts';
 import { type Database, rowsOf } from '../../db/pool.ts';
 import { IS_RETRYING } from './counts-by-queue.ts';
 
@@ -40,4 +41,11 @@ export function listQueuesWithLetters(database: Database): Promise<QueueOfKind[]
        ${first('died_in is not null')} union all select next.* from queues q cross join lateral ${first('died_in > q.queue')} next
      ) table queues`,
   );
+}
+
+/** Lists the kinds that `base` has in other virtual hosts, if they have dead or waiting letters. */
+export async function listKindsWithOpenLetters(database: Database, base: string): Promise<string[]> {
+  const text = `select kind from ${TOTALS_NOW} t where starts_with(kind, $1 || '@') and state in ('dead', 'waiting')
+                 group by kind having sum(messages) > 0 order by kind`;
+  return (await rowsOf<{ kind: string }>(database, text, [base])).map(({ kind }) => kind);
 }

@@ -51,6 +51,9 @@ test('sending to another queue needs rights on both', async () => {
   const sendTo = (caller: Caller, to: string) => caller.post('/v0/dead-letters/redrive', { ...byIds(ids), to });
   expect((await sendTo(operator, 'zebra.mail')).status).toBe(403);
   await untilStates(ids, 'dead');
+  await eventually(async () =>
+    expect((await admin.get('/v0/audit?limit=1')).json).toMatchObject({ entries: [{ action: 'refused' }] }),
+  );
 
   expect((await sendTo(await desk.callerWith('operator', ['billing', 'zebra']), 'zebra.mail')).status).toBe(202);
   await eventually(() => expect(desk.delivered('zebra.mail')).toBe(1));

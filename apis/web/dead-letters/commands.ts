@@ -37,7 +37,7 @@ import { MessageParams, strict } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
 import { placementOfLetter } from './placements.ts';
 import { readerOf } from './reader.ts';
-import { requireTarget } from '../desk/redirect.ts';
+import { type Operator, requireTarget } from '../desk/redirect.ts';
 import { countUnknownFates, type LeftOut, nothingSelected, readSelection, SelectionAsked } from './selection.ts';
 
 const comment = Type.Optional(Type.String({ maxLength: 1_000, description: 'A reason for the history.' }));
@@ -153,6 +153,11 @@ export function registerCommands(
       throw await nothingSelected(pool, command, kinds, leftOut);
     });
 
+  const operatorOf = async (request: FastifyRequest): Promise<Operator> => ({
+    access: await guard.accessOf(request, 'operator'),
+    refuse: (message) => guard.refuse(request, message),
+  });
+
   for (const { act, body, summary } of COMMANDS) {
     const schema = { tags: ['desk'], summary, body, response: { 200: DryRunAnswer, ...started } };
     app.post(`/v0/dead-letters/${act}`, { onRequest, config: FOR_TEAMS, bodyLimit, schema }, async (request, reply) => {
@@ -170,15 +175,16 @@ export function registerCommands(
       const { access, signal } = reader;
       const { selection, leftOut: unread } = await readSelection(asked.selection, options, reader);
       const command: Command = { ...options, selection, allowedTargets: access.member?.patterns ?? null };
+      const context = { kinds, env, ...(await operatorOf(request)) };
       if (asked.dry_run === true)
         return {
-          ...(await onDestination(() => dryRun(command, { kinds, pool, env, logger: request.log, access }, signal))),
+          ...(await onDestination(() => dryRun(command, { ...context, pool, logger: request.log }, signal))),
           ...unread,
           ...(await countUnknownFates(pool, command)),
         };
       if (options.to !== null) {
         const selected = await onDestination(() => countSelected(pool, command));
-        command.targets = await requireTarget(options.to, selected, { kinds, env, access });
+        command.targets = await requireTarget(options.to, selected, context);
       }
       const leftOut = { ...unread, ...(await countUnknownFates(pool, command)) };
       return reply.code(202).send({ ...(await start(request, command, leftOut)), ...leftOut });
@@ -219,7 +225,7 @@ export function registerCommands(
         throw new ApiError(409, 'LETTER_SENT_BACK', 'This message belongs to another program. Send changes instead.');
       if (!takesChanges && changes) throw invalidRequest('Only the letters of other programs take changes. Send body.');
       const asked = { messageId, cycle, actor: guard.actorOf(request).name, comment: plainText('comment', comment) };
-      if (changes) return editForeign(letter.kind, changes, asked, await guard.accessOf(request, 'operator'));
+      if (changes) return editForeign(letter.kind, changes, asked, await operatorOf(request));
       const edit = editOf(await withLargeBody(pool, letter), { ...body }, kinds);
       return startEdit(pool, { ...asked, ...edit, group: placementOfLetter(letter, edit.body, kinds).group });
     });

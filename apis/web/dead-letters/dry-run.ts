@@ -7,7 +7,6 @@ import { readLosses } from '../../../db/destination/recovery/losses.ts';
 import type { Pool } from '../../../db/pool.ts';
 import type { StoredLetter } from '../../../desk/letter.ts';
 import { readLetters } from '../../../desk/store/letters.ts';
-import type { Access } from '../../../desk/teams/access.ts';
 import { causeOf } from '../../../messages/cause.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { shownName } from '../../../messages/virtual-hosts.ts';
@@ -18,7 +17,7 @@ import { named, shown } from '../schemas.ts';
 import { Unread } from './filter.ts';
 import { checkersIn } from '../desk/checkers.ts';
 import { Candidates, Caveat, type Forecast, forecastOf, Target } from '../desk/forecast.ts';
-import { requireTarget } from '../desk/redirect.ts';
+import { type Operator, requireTarget } from '../desk/redirect.ts';
 import { UnknownFates } from './selection.ts';
 
 export const DryRunAnswer = named('DryRunAnswer', {
@@ -73,12 +72,11 @@ export const DryRunAnswer = named('DryRunAnswer', {
 
 type Answer = Static<typeof DryRunAnswer>;
 
-interface Context {
+interface Context extends Operator {
   kinds: Kinds;
   pool: Pool;
   env: NodeJS.ProcessEnv | undefined;
   logger: Pick<Logger, 'warn'>;
-  access: Access;
 }
 
 /** A dry run checks at most `MAX_CHECKED` dead letters per kind, and stops checking after `CHECK_TIMEOUT` milliseconds, not counting the first letter. */

@@ -6,7 +6,6 @@ import { startLetterEdit } from '../../../desk/edit/start.ts';
 import { maskOrOutline } from '../../../desk/fields/mask.ts';
 import { NOT_OF_TEAM } from '../../../desk/send/target.ts';
 import { readLetter } from '../../../desk/store/letters.ts';
-import type { Access } from '../../../desk/teams/access.ts';
 import { isBodyError } from '../../../messages/body.ts';
 import { Unavailable } from '../../../messages/failure.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
@@ -18,7 +17,7 @@ import type { Services } from '../services.ts';
 import { checkersIn } from './checkers.ts';
 import { type LetterChanges, LetterDraft } from './editor.ts';
 import { requireOwnLetter } from './own-letter.ts';
-import { requireOwnTarget, shownTarget } from './redirect.ts';
+import { type Operator, requireOwnTarget, shownTarget } from './redirect.ts';
 
 const schema = {
   tags: ['desk'],
@@ -61,10 +60,16 @@ export function registerForeignEdit(
     }),
   );
 
-  return async (kindName: string, changes: LetterChanges, { messageId, ...request }: EditRequest, access: Access) => {
+  return async (
+    kindName: string,
+    changes: LetterChanges,
+    { messageId, ...request }: EditRequest,
+    operator: Operator,
+  ) => {
+    const { access } = operator;
     const { kind, checker, letter, refuse } = await open(messageId, kindName);
     const targets = changes.queue === undefined ? [] : [shownTarget(changes.queue, kind)];
-    for (const target of targets) requireOwnTarget(target, access);
+    for (const target of targets) requireOwnTarget(target, operator);
     const edited = await checker.edit(letter, changes).catch(refuse);
     if (!access.has(shownTarget(edited.returnsTo, kind))) throw invalidRequest(`The edit is refused: ${NOT_OF_TEAM}.`);
     return startLetterEdit(pool, kind, edited, {

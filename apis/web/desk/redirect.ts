@@ -7,11 +7,16 @@ import { listOf } from '../../../rabbitmq/hazards/hazard.ts';
 import { ApiError } from '../../http/errors.ts';
 import { checkersIn } from './checkers.ts';
 
-interface Context {
-  kinds: Kinds;
-  env?: NodeJS.ProcessEnv | undefined;
+export interface Operator {
   /** The queues on which the caller is an operator. */
   access: Access;
+  /** Audits and returns a refusal. */
+  refuse: (message: string) => ApiError;
+}
+
+interface Context extends Operator {
+  kinds: Kinds;
+  env?: NodeJS.ProcessEnv | undefined;
 }
 
 const refused = (message: string) => new ApiError(400, 'QUEUE_REFUSED', message);
@@ -21,17 +26,16 @@ export const shownTarget = (queue: string, kind: AnyKind | undefined): string =>
   shownName(nameInBroker(queue, kind) ?? queue, kind);
 
 /** Throws an `ApiError` unless the caller is an operator of this queue. The error is the same whether or not the queue exists. */
-export function requireOwnTarget(shown: string, { has }: Access): void {
-  if (has(shown)) return;
-  const message = `You are not an operator of queue ${shown}, so you cannot send letters there. Ask a global operator.`;
-  throw new ApiError(403, 'ROLE_REFUSED', message);
+export function requireOwnTarget(shown: string, { access, refuse }: Operator): void {
+  if (access.has(shown)) return;
+  throw refuse(`You are not an operator of queue ${shown}, so you cannot send letters there. Ask a global operator.`);
 }
 
 /** Rejects with an `ApiError` unless all selected kinds can send their letters to this queue. Resolves with its shown names. */
 export async function requireTarget(
   queue: string,
   selected: readonly { kind: string }[],
-  { kinds, env, access }: Context,
+  { kinds, env, ...operator }: Context,
 ): Promise<string[]> {
   const names = selected.map(({ kind }) => kind);
   const own = names.filter((name) => !isForeign(kinds, name));
@@ -40,7 +44,7 @@ export async function requireTarget(
       `Only the letters of other programs can be sent to a queue, but the selection includes ${listOf(own)}. Narrow it by kind or by queue.`,
     );
   const targets = names.map((name) => shownTarget(queue, kinds.get(name)));
-  for (const target of targets) requireOwnTarget(target, access);
+  for (const target of targets) requireOwnTarget(target, operator);
   const checkerOf = checkersIn(kinds, env);
   for (const name of names) {
     const fault = await (await checkerOf(name))?.faultOfTarget(queue).catch((error: unknown) => {
@@ -48,9 +52,12 @@ export async function requireTarget(
       const message = 'The broker of these letters is unavailable, so we cannot check the queue. Try again later.';
       throw new ApiError(503, 'BROKER_UNAVAILABLE', message);
     });
+    if (fault === undefined) continue;
     // Kinds can have different brokers.
-    if (fault !== undefined)
-      throw refused(`The letters${names.length > 1 ? ` of ${name}` : ''} cannot be sent there, because ${fault}.`);
+    const letters = names.length > 1 ? `The letters of ${name}` : 'The letters';
+    const mayMeanOtherHost = queue.includes('@') || kinds.get(name)?.virtualHost !== undefined;
+    const limit = mayMeanOtherHost ? ' A letter can only go to a queue of its own virtual host.' : '';
+    throw refused(`${letters} cannot be sent there, because ${fault}.${limit}`);
   }
   return targets;
 }

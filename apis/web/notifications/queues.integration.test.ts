@@ -81,6 +81,20 @@ test.each([
   expect(await check()).toMatchObject([about({ count: 1, by_queue: [{ queue }] })]);
 });
 
+test('a limited channel hears of a waiting redrive if all its queues match', async () => {
+  const check = await openChannel({ queues: ['billing.*'] });
+  const waiting = (operation: string, queues?: string[]): StoredProblem => ({
+    ...{ type: 'redrive_waiting', key: operation, kinds: ['letters'], operation },
+    ...(queues && { queues }),
+  });
+  const problems = [
+    waiting('own', ['billing.eu', 'billing.us']),
+    waiting('both', ['billing.eu', 'payroll']),
+    waiting('jobs'),
+  ];
+  expect(await check(problems)).toMatchObject([about({ operation: 'own' })]);
+});
+
 test('only deaths in its own queues are new to a limited channel', async () => {
   const check = await openChannel({ queues: ['billing'] });
   await addLetters('payroll');

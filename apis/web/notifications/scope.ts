@@ -24,6 +24,8 @@ export async function readScope(database: Database, kinds: Kinds, patterns?: rea
   return {
     queues: withLetters.filter(({ queue, kind }) => matchingAddress(queue, [kind])).map(({ queue }) => queue),
     narrow(problem) {
+      if (problem.queues)
+        return problem.queues.every((queue) => matchingAddress(queue, problem.kinds)) ? problem : undefined;
       const address = problem.queue === undefined ? undefined : matchingAddress(problem.queue, problem.kinds);
       // A problem may list all kinds of a lane, whose names would reveal other virtual hosts.
       const isOwn = (kind: string) => virtualHostOf(kind) === address?.virtualHost;

@@ -85,7 +85,12 @@ export const neverDied = rule({
 export const redriveWaiting = rule({
   severity: 'warning',
   find: ({ waitingRedrives = [] }) =>
-    waitingRedrives.map(({ id, kinds, waitsFor }) => ({ kinds, operation: id, detail: `${waitsFor}.` })),
+    waitingRedrives.map(({ id, kinds, queues, onlyLetters, waitsFor }) => ({
+      kinds,
+      operation: id,
+      ...(onlyLetters && queues.length > 0 && { queues }),
+      detail: `${waitsFor}.`,
+    })),
   summary: ({ operation }) => `Redrive ${operation} waits`,
   text: ({ operation, detail }) => `Redrive ${operation} waits, because ${detail}`,
   absence: () => 'over',

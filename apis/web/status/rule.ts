@@ -26,6 +26,8 @@ export type Fields = Partial<Record<(typeof SUBJECTS)[number], string>> &
   Partial<Pick<Problem, 'count' | 'since' | 'detail' | 'severity'>> & {
     /** The affected kinds. If the list is empty, the problem may affect any kind. */
     kinds: string[];
+    /** All queues that an `operation` touches, unless it also has jobs. */
+    queues?: readonly string[];
     /** An affected message. Links open it instead of the rule's section. */
     message_id?: string;
   };
