@@ -33,6 +33,7 @@ export type {
   TablePattern,
 } from '../../../messages/source-table.ts';
 export type { Progress } from '../../../messages/steps.ts';
+export type { TeamOptions, Teams } from '../../../messages/teams.ts';
 export type { ConsumerHandle } from '../../../runtime/embedded.ts';
 export type { Address } from '../../../runtime/lifecycle.ts';
 export type { HostLogger } from '../../../runtime/logger.ts';
