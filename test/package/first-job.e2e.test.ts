@@ -90,7 +90,7 @@ test.skipIf(!CHROMIUM)('the link logs in, leaves the address bar, and leads to t
   const [link, browser] = await Promise.all([startDashboard(), startBrowser()]);
   onTestFinished(() => browser.close());
   const anonymous = await openPage(browser, link.origin);
-  await anonymous.page.getByText('open the whole link').first().waitFor();
+  await anonymous.page.getByText('open the login link that it has printed').first().waitFor();
 
   const { page } = await openPage(browser, link.href);
   await page.locator('.who-name').waitFor();
