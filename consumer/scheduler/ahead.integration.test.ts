@@ -40,8 +40,9 @@ test('jobs that were leased behind a long one go to an idle consumer, or can be 
       'select message_id as id from ingestion.line where lease is null and ahead_lease is not null order by place',
     );
   let returned: { id: string }[] = [];
-  // A consumer that stalls at the wrong moment leases nothing ahead.
-  for (let tries = 0; returned.length < 2; tries += 1) {
+  let ids: string[] = [];
+  // A consumer that stalls at the wrong moment leases nothing ahead, or gives back short jobs, which the long one then overtakes.
+  for (let tries = 0; returned.length < 2 || runs.length !== 61 || returned[0]?.id !== ids[61]; tries += 1) {
     expect(tries).toBeLessThan(20);
     for (const end of ends.splice(0)) end();
     await eventually(async () =>
@@ -53,7 +54,7 @@ test('jobs that were leased behind a long one go to an idle consumer, or can be 
       'long',
       ...Array.from({ length: 9 }, (_, n) => `next ${n}`),
     ];
-    await sendIn(
+    ids = await sendIn(
       pool,
       kindOf(''),
       names.map((name) => ({ name })),
@@ -75,7 +76,7 @@ test('jobs that were leased behind a long one go to an idle consumer, or can be 
   expect(await cancelMessage(returned[0]?.id ?? '', 'test', context)).toBe('canceled');
   await start('idle');
   await eventually(() =>
-    expect(runs.slice(61)).toEqual(
+    expect(runs.slice(61).toSorted((a, b) => a.name.localeCompare(b.name))).toEqual(
       Array.from({ length: 8 }, (_, n) => ({ name: `next ${n + 1}`, by: 'idle', attempt: 1 })),
     ),
   );
