@@ -59,7 +59,6 @@ describeInChromium('the pages of a desk with teams', (chromium) => {
     await page.getByRole('link', { name: 'Dead-letter desk' }).click();
     await eventually(async () => expect(await rows(page).count()).toBe(2));
     expect(await page.locator('body').innerText()).not.toMatch(/zebra/);
-    await page.screenshot({ path: `/tmp/s-letters${'viewport' in options}.png`, fullPage: true });
     expect(errors()).toEqual([]);
   });
 
