@@ -197,14 +197,15 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
     ...warningsOfTables(given),
   ];
   const ofTables = Object.keys(sources).length > 0 ? withKindsOfTables([], sources).map(({ name }) => name) : undefined;
+  const configuredTeams = configureTeams(teams);
   return {
     kinds: new KindsByName(kindsOf(...kinds), { keep, broker, ofTables }),
     sources,
     ...(services && { services }),
     ...(around && { around }),
     listeners,
-    notify: configureChannels(notify, configureTeams(teams)),
-    teams: configureTeams(teams),
+    notify: configureChannels(notify, configuredTeams),
+    teams: configuredTeams,
     ...(databasePassword && { databasePassword }),
     settings: { ...textsOf(settings), ...settingOfDatabaseUrl(databaseUrl) },
     programs,

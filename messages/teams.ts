@@ -1,6 +1,7 @@
 // A team owns some queues of other programs. The same definition serves the rights of its members, its notifications and the metrics.
 import { faultOfOptions, optionsOf } from '../runtime/options.ts';
 import { fieldsOf } from './body.ts';
+import { matchesQueue, type QueueAddress } from './virtual-hosts.ts';
 
 /** A team in the config's `teams`. Its members only see and change the letters that died in its queues. */
 export interface TeamOptions {
@@ -84,6 +85,10 @@ export const configureTeams = (teams: Readonly<Record<string, TeamOptions>>): Te
       { queues, operators, viewers },
     ]),
   );
+
+/** Lists the teams that have a pattern for this queue, sorted as in the config. */
+export const teamsMatching = (teams: Teams, address: QueueAddress): string[] =>
+  [...teams].flatMap(([name, { queues }]) => (queues.some((pattern) => matchesQueue(pattern, address)) ? name : []));
 
 /** Returns the patterns of these teams. A team that the config lacks has none. */
 export const patternsOfTeams = (teams: Teams, names: Iterable<string>): string[] => [

@@ -92,16 +92,8 @@ async function measure(system: System, channel: ConfirmChannel): Promise<(string
     const rounds: Record<keyof typeof tokens, number>[] = [];
     for (let round = 0; round < ROUNDS; round += 1)
       rounds.push({ global: await time(paths, tokens.global), member: await time(paths, tokens.member) });
-    const [global = NaN, member = NaN] = [
-      medianBy(
-        rounds.map((one) => one.global),
-        Number,
-      ),
-      medianBy(
-        rounds.map((one) => one.member),
-        Number,
-      ),
-    ];
+    const medianOf = (user: keyof typeof tokens) => medianBy(rounds, (one) => one[user])?.[user] ?? NaN;
+    const [global, member] = [medianOf('global'), medianOf('member')];
     rows.push([page, Math.round(global), Math.round(member), member / global]);
   }
   return rows;

@@ -13,7 +13,7 @@ import type { DeskFlags } from './flags.ts';
 import { checkPatterns } from './patterns.ts';
 import { requireOwnBroker } from './run.ts';
 
-/** An unavailable database is left to the checks, which say what to do. */
+/** Opens the config of `--config`. If the database is unavailable, it lacks the desk's defaults, and a later check reports the outage. */
 async function openConfig(file: string, given: NodeJS.ProcessEnv) {
   const loaded = await loadDeskConfig(file);
   const config = await withDeskDefaults(loaded, given).catch(() => loaded);

@@ -2,7 +2,7 @@
 import type { RetryOptions } from '../../messages/kind-options.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { retriesIn } from '../../messages/retry-rules.ts';
-import type { Teams } from '../../messages/teams.ts';
+import { type Teams, teamsMatching } from '../../messages/teams.ts';
 import { matchesQueue } from '../../messages/virtual-hosts.ts';
 import { kindIn, queuesOf, type ReadQueue, readQueueOf } from '../../rabbitmq/foreign/queue.ts';
 import { queuesIn } from './candidates.ts';
@@ -41,9 +41,7 @@ function servicesOf(plan: Plan, { readerOf }: ReadQueue, { virtualHost }: Look, 
       return {
         queue: name,
         retries: retriesIn(readerOf(queue)?.sendsBack?.retries, address) ?? null,
-        teams: [...teams].flatMap(([team, { queues }]) =>
-          queues.some((one) => matchesQueue(one, address)) ? team : [],
-        ),
+        teams: teamsMatching(teams, address),
       };
     }),
   );
@@ -63,7 +61,7 @@ export async function readDryRun(env: NodeJS.ProcessEnv, kinds: Kinds, teams: Te
   const rabbitmq = brokerIn(env);
   const all = queuesOf(kinds, 'dead letters');
   const planned = all.filter(({ queue }) => queue.patterns && queue.url === undefined);
-  // Any kind of a virtual host knows the patterns of the others there.
+  // One kind for each virtual host is enough, because `readQueueOf` adds the patterns of the other kinds there.
   const kindByHost = new Map<string, AnyKind>();
   for (const { kind, queue } of planned) {
     const { virtualHosts, leave } = queue;

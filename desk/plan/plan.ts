@@ -67,7 +67,7 @@ function errorQueueOf({ queue, verdict, evidence, objection, hazards }: Match): 
 export function planOf(survey: Survey, selection: Selection, evidenceOf: EvidenceOf): Plan {
   const { queues, fed } = queuesIn(survey);
   const matches = matchesIn(survey, selection, evidenceOf);
-  // A pattern or a name confirms an error queue, which then needs no advice on how to take it.
+  // An error queue that the selection names, or matches by its suffix, is listed like a dead-letter queue instead of with advice.
   const isConfirmed = ({ from, isExact, isConventional }: Match) => from.length > 0 || isExact || isConventional;
   return {
     error_queues: matches.filter((match) => !isConfirmed(match)).map(errorQueueOf),

@@ -30,7 +30,7 @@ export const missingQueue = (queue: string): Refused =>
 
 export const NOT_OF_TEAM = "it would go to a queue that is not your team's. Ask a global operator to redrive it";
 
-/** Returns the end of a refusal that has these `candidates`. */
+/** Returns the clause with which a refusal names the queues that a letter may belong to. */
 export const hintAt = (candidates: readonly string[]): string =>
   candidates.length > 0 ? `, which may be ${listOf(candidates)}` : '';
 

@@ -20,8 +20,10 @@ export const readRetryControls = (database: Database): Promise<RetryControl[]> =
     text: 'select queue, state, since, actor, comment from ingestion.retry_controls order by queue',
   });
 
+const IS_DUE_RETRY = `s.origin = 'retry' and s.state = 'due'`;
+
 /** SQL condition on `letter_sends s`. A send that a crash has left as `sending` began before the pause, and is completed. */
-export const IS_HELD = `s.origin = 'retry' and s.state = 'due' and exists (select from ingestion.retry_controls) and exists (
+export const IS_HELD = `${IS_DUE_RETRY} and exists (select from ingestion.retry_controls) and exists (
   select from ingestion.retry_controls where queue = (select died_in from ingestion.messages where message_id = s.message_id))`;
 
 export const RETRY_CHANGES = ['pause', 'stop', 'resume'] as const;
@@ -51,7 +53,6 @@ export const changeRetries = (
     return changed.map(({ queue }) => queue);
   });
 
-const IS_DUE_RETRY = `s.origin = 'retry' and s.state = 'due'`;
 const IS_STOPPED = `m.died_in in (select queue from ingestion.retry_controls where state = 'stopped')`;
 
 const STOPPED_LETTERS = `

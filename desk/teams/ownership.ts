@@ -2,7 +2,7 @@
 // `billing@staging`, so this file resolves those names.
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
-import type { Teams } from '../../messages/teams.ts';
+import { type Teams, teamsMatching } from '../../messages/teams.ts';
 import { matchesQueue, type QueueAddress, shownName } from '../../messages/virtual-hosts.ts';
 import { shareReading } from '../../runtime/abort.ts';
 import { decodeQueue, UNKNOWN_QUEUE } from '../store/queues.ts';
@@ -36,11 +36,9 @@ const MAX_REMEMBERED = 100_000;
 /** Matching hundreds of teams against thousands of queues takes too long to repeat, so the returned function remembers its answers. */
 function createTeamFinder(teams: Teams): (address: QueueAddress) => readonly string[] {
   const answers = new Map<string, readonly string[]>();
-  const find = (address: QueueAddress) =>
-    [...teams].flatMap(([name, { queues }]) => (queues.some((one) => matchesQueue(one, address)) ? name : []));
   return (address) => {
     const key = JSON.stringify([address.virtualHost, address.name]);
-    const answer = answers.get(key) ?? find(address);
+    const answer = answers.get(key) ?? teamsMatching(teams, address);
     if (answers.size >= MAX_REMEMBERED) answers.clear();
     answers.set(key, answer);
     return answer;

@@ -11,7 +11,7 @@ import { installCommand } from '../../config/package-manager.ts';
 import { configPlaces, findConfig } from '../../config/toolchain.ts';
 
 /**
- * Loads a config. By default, that is `ingestion.config.ts` in the project folder, or else its compiled form. Throws a `ConfigurationError`
+ * Loads the given config, or else `ingestion.config.ts` in the project folder or its compiled form. Throws a `ConfigurationError`
  * if it is missing or invalid.
  */
 export async function loadConfig(given?: string): Promise<Config> {

@@ -153,8 +153,8 @@ export function registerCommands(
       throw await nothingSelected(pool, command, kinds, leftOut);
     });
 
-  const operatorOf = async (request: FastifyRequest): Promise<Operator> => ({
-    access: await guard.accessOf(request, 'operator'),
+  const operatorOf = (request: FastifyRequest, access: Operator['access']): Operator => ({
+    access,
     refuse: (message) => guard.refuse(request, message),
   });
 
@@ -175,7 +175,7 @@ export function registerCommands(
       const { access, signal } = reader;
       const { selection, leftOut: unread } = await readSelection(asked.selection, options, reader);
       const command: Command = { ...options, selection, allowedTargets: access.member?.patterns ?? null };
-      const context = { kinds, env, ...(await operatorOf(request)) };
+      const context = { kinds, env, ...operatorOf(request, access) };
       if (asked.dry_run === true)
         return {
           ...(await onDestination(() => dryRun(command, { ...context, pool, logger: request.log }, signal))),
@@ -225,7 +225,8 @@ export function registerCommands(
         throw new ApiError(409, 'LETTER_SENT_BACK', 'This message belongs to another program. Send changes instead.');
       if (!takesChanges && changes) throw invalidRequest('Only the letters of other programs take changes. Send body.');
       const asked = { messageId, cycle, actor: guard.actorOf(request).name, comment: plainText('comment', comment) };
-      if (changes) return editForeign(letter.kind, changes, asked, await operatorOf(request));
+      if (changes)
+        return editForeign(letter.kind, changes, asked, operatorOf(request, await guard.accessOf(request, 'operator')));
       const edit = editOf(await withLargeBody(pool, letter), { ...body }, kinds);
       return startEdit(pool, { ...asked, ...edit, group: placementOfLetter(letter, edit.body, kinds).group });
     });

@@ -1,8 +1,7 @@
 // The parameters with which a request chooses queues of other programs.
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
-import { type Access, narrowedTo } from '../../../desk/teams/access.ts';
-import type { TeamRole } from '../../../messages/teams.ts';
+import { type Access, narrowedTo, type QueueChoice } from '../../../desk/teams/access.ts';
 import type { Guard } from '../access/guard.ts';
 
 export const QueueName = Type.String({
@@ -27,16 +26,15 @@ export const queueFields = {
 export const QueueQuery = Type.Object(queueFields);
 export type QueueQuery = Static<typeof QueueQuery>;
 
-/** Resolves with the queues on which the caller has this role, and that the request has chosen. */
-export async function chosenAccess(
-  guard: Guard,
-  request: FastifyRequest,
-  { queue, queues = [], queue_patterns: patterns = [] }: QueueQuery,
-  role?: TeamRole,
-): Promise<Access> {
-  const access = await guard.accessOf(request, role);
-  const names = queue === undefined ? queues : [queue, ...queues];
-  return names.length + patterns.length === 0
-    ? access
-    : narrowedTo(access, { names, patterns }, await guard.readOwnership());
+export const choiceOf = ({ queue, queues = [], queue_patterns: patterns = [] }: QueueQuery): QueueChoice => ({
+  names: queue === undefined ? queues : [queue, ...queues],
+  patterns,
+});
+
+/** Resolves with the queues that the caller may read, and that the request has chosen. */
+export async function chosenAccess(guard: Guard, request: FastifyRequest, asked: QueueQuery): Promise<Access> {
+  const access = await guard.accessOf(request);
+  const choice = choiceOf(asked);
+  if (choice.names.length + choice.patterns.length === 0) return access;
+  return narrowedTo(access, choice, await guard.readOwnership());
 }

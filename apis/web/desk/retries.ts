@@ -16,7 +16,7 @@ import { groupedBy } from '../by-kind.ts';
 import { onDestination, plainText } from '../requests.ts';
 import { named, strict } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { chosenAccess, queueFields, type QueueQuery } from './queue-choice.ts';
+import { choiceOf, chosenAccess, queueFields, type QueueQuery } from './queue-choice.ts';
 import type { Queue } from './queue-schema.ts';
 import type { QueueViewReader } from './queue-view.ts';
 import { unknownQueue } from './queues.ts';
@@ -55,8 +55,7 @@ export function registerRetries(
 ): void {
   /** A pattern leaves out the queues on which the caller is only a viewer, but a name must be that of an operator's queue. */
   async function choose(request: FastifyRequest, asked: QueueQuery): Promise<string[]> {
-    const { queue, queues = [], queue_patterns: patterns = [] } = asked;
-    const names = queue === undefined ? queues : [queue, ...queues];
+    const { names, patterns } = choiceOf(asked);
     if (names.length + patterns.length === 0) throw invalidRequest('Name a queue, or give queue_patterns.');
     const { queues: visible } = await readView(await chosenAccess(guard, request, asked));
     const { has: mayChange } = await guard.accessOf(request, 'operator');

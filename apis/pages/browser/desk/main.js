@@ -30,8 +30,10 @@ const page = { ...withSession(base, { why: base.text.text('login.why') }), text:
 const { text, count } = page.text;
 const searchBox = createSearchBox(page);
 let words = '';
-/** The chosen team. Undefined stands for all queues, and an empty string for those without a team. @type {string | undefined} */
-let team;
+/** The choice that stands for all queues. No team has this name. */
+const ANY_TEAM = '*';
+/** The chosen team. An empty string stands for the queues without one. */
+let team = ANY_TEAM;
 let limit = FEW;
 
 /** @type {{ as_of: string, queues: Queue[], overview: Overview } | undefined} */
@@ -104,15 +106,13 @@ function showMore() {
   page.draw();
 }
 
-/** The value of the choice that stands for all queues. No team has this name. */
-const ANY_TEAM = '*';
 const chooseTeam = withValue((value) => {
-  team = value === ANY_TEAM ? undefined : value;
+  team = value;
   page.draw();
 });
 
 /** @param {Queue} queue */
-const isOfTeam = ({ teams = [] }) => team === undefined || (team === '' ? teams.length === 0 : teams.includes(team));
+const isOfTeam = ({ teams = [] }) => team === ANY_TEAM || (team === '' ? teams.length === 0 : teams.includes(team));
 
 /** @param {Queue[]} queues */
 function teamChoice(queues) {
@@ -122,12 +122,12 @@ function teamChoice(queues) {
     ...names.map((name) => [name, name]),
     ...(unowned > 0 ? [['', count('queues.unowned', unowned)]] : []),
   ];
-  if (choices.length < 2 && team === undefined) return nothing;
+  if (choices.length < 2 && team === ANY_TEAM) return nothing;
   return html`<label class="field line note" id="team-choice">
     ${text('queues.team')}
     <select @change=${chooseTeam}>
       ${[[ANY_TEAM, text('queues.any-team')], ...choices].map(
-        ([value, label]) => html`<option value=${value} .selected=${value === (team ?? ANY_TEAM)}>${label}</option>`,
+        ([value, label]) => html`<option value=${value} .selected=${value === team}>${label}</option>`,
       )}
     </select>
   </label>`;
