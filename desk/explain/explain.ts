@@ -23,17 +23,40 @@ export interface Sampled {
   failedAt: number;
 }
 
+export interface Evidence {
+  /** The dead or retrying letters, and the recovered ones. */
+  letters: readonly Sampled[];
+  /** A sample of the queue's live traffic, in the order of arrival. It includes the messages that go on to fail. */
+  live?: readonly Fields[];
+  /** Letters of the same queue from before these. They have failed, too, and maybe of the same cause. */
+  earlier?: readonly Fields[];
+  /** The conditions that the bindings force on every message of the queue. */
+  bound?: readonly Where[];
+  /** The keys or topic patterns of the queue's bindings, if we know all of them. */
+  boundKeys?: readonly string[];
+}
+
+export type Basis = 'recovered' | 'sample' | 'earlier' | 'bindings';
+
 export interface Group {
   where: Where[];
   /** How many recovered letters match, too. */
   recovered: number;
+  /** How many messages of the live sample match. */
+  sampled: number;
+  /** The evidence that the group rests on. A frequent value has none. */
+  basis?: Basis;
 }
 
 export interface Findings {
   /** The conditions that are too strong to be a coincidence. */
   groups: Group[];
-  /** The most frequent values among the unexplained letters. We only list them if too few letters have recovered for a comparison. */
+  /** Notable values of the unexplained letters, the most telling first. We only list them if we have no traffic to compare them with. */
   frequent: Group[];
+  /** The values that all letters have, without any evidence that they matter. */
+  shared: Where[];
+  /** The evidence that we have used. */
+  comparedWith: Basis[];
   /** Whether most unexplained letters failed in one run, while others recovered before or after it. That suggests an outage. */
   isInRow: boolean;
 }
@@ -181,7 +204,7 @@ function tidied(table: Table, found: readonly Candidate[]): Group[] {
     const where = tightened(table, group.where, onlyIn(group));
     const members = table.membersOf(where);
     const period = members.slice(members.findIndex(isDead), members.findLastIndex(isDead));
-    return { where, recovered: table.recoveredAmong(period).length };
+    return { where, recovered: table.recoveredAmong(period).length, sampled: 0, basis: 'recovered' };
   });
 }
 
@@ -205,15 +228,15 @@ function frequentValues(table: Table, open: ReadonlySet<number>): Group[] {
     .filter(({ lift }) => lift > 0)
     .sort((a, b) => b.lift - a.lift)
     .slice(0, FREQUENT.all)
-    .map(({ where, recovered }) => ({ where, recovered }));
+    .map(({ where, recovered }) => ({ where, recovered, sampled: 0 }));
 }
 
 /** One run counts as an outage if it has at least this many letters, and this share of the unexplained ones. */
 const OUTAGE = { letters: 20, share: 0.5 };
 
 /** Awaits `pause` before each round, because a round can block the event loop for a tenth of a second. */
-export async function explain(sample: readonly Sampled[], pause: () => Promise<unknown>): Promise<Findings> {
-  const table = createTable(sample);
+export async function explain({ letters }: Evidence, pause: () => Promise<unknown>): Promise<Findings> {
+  const table = createTable(letters);
   const open = new Set(table.all.filter((letter) => !table.isRecovered[letter]));
   const found: Candidate[] = [];
   let scale = createScale(table.isRecovered, open);
@@ -231,6 +254,8 @@ export async function explain(sample: readonly Sampled[], pause: () => Promise<u
   return {
     groups: tidied(table, found),
     frequent: scale.canCompare || (found.length > 0 && open.size < MIN_GROUP) ? [] : frequentValues(table, open),
+    shared: [],
+    comparedWith: hasRecovered ? ['recovered'] : [],
     isInRow: hasRecovered && longest >= Math.max(OUTAGE.letters, OUTAGE.share * open.size),
   };
 }

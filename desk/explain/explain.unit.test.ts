@@ -25,7 +25,7 @@ async function run(lines: Line[], random: () => number, { dies, recovers = () =>
     const isDead = dies(line, n);
     return isDead || recovers(line, n) ? { fields: fieldsOf(line, hide), isRecovered: !isDead, failedAt: n } : [];
   });
-  const findings = await explain(sample, () => Promise.resolve());
+  const findings = await explain({ letters: sample }, () => Promise.resolve());
   const written = findings.groups.map(({ where }) => where.map(writeWhere));
   const selected = written.map((where) => {
     const matches = matcherOf(where.map(readWhere));

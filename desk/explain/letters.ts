@@ -92,7 +92,7 @@ async function search(current: CurrentFields, selection: Selection, letters: num
   const recovered = await readSample(current, others, true);
   const sample = [...dead, ...(await readSample(current, newest, false)), ...recovered];
   await dropChangedFields(current, sample);
-  const findings = await explain(sample, () => setImmediate(undefined, { signal }));
+  const findings = await explain({ letters: sample }, () => setImmediate(undefined, { signal }));
   return { ...findings, dead, recovered: recovered.length };
 }
 
