@@ -34,6 +34,25 @@ function readShare(text: string): number {
   throw new InvalidArgumentError('It must be a share such as 0.1 or 10%. Write IDs before --canary.');
 }
 
+const STATES: Record<string, FilterOptions['state']> = {
+  dead: 'dead',
+  retrying: 'retrying',
+  'dead,retrying': 'dead_or_retrying',
+  'retrying,dead': 'dead_or_retrying',
+};
+
+function readState(text: string, earlier: string | undefined): FilterOptions['state'] {
+  if (earlier !== undefined) throw new InvalidArgumentError('Give this option only once, as in --state dead,retrying.');
+  if (Object.hasOwn(STATES, text)) return STATES[text];
+  throw new InvalidArgumentError('It must be dead, retrying or dead,retrying.');
+}
+
+const stateOption = (byDefault = 'dead'): Option =>
+  new Option(
+    '--state <states>',
+    `dead, retrying or dead,retrying. A retrying letter of another program still has automatic retries (default: ${byDefault})`,
+  ).argParser(readState);
+
 const readCycle = (text: string): number => (text === '0' ? 0 : readCount(text));
 
 /** The filters that do not look into the letters. */
@@ -76,7 +95,11 @@ const selecting = (usage: string, description: string): Command =>
     );
 
 const reading = (usage: string, description: string): Command =>
-  selecting(usage, description).option('--discarded', 'selects discarded jobs instead of dead letters');
+  selecting(usage, description)
+    .addOption(stateOption().conflicts('discarded'))
+    .addOption(
+      new Option('--discarded', 'selects discarded jobs instead of dead letters').implies({ state: 'discarded' }),
+    );
 
 const changing = (action: Action, description: string): Command =>
   withWait(selecting(`${action} [ids...]`, description))
@@ -106,10 +129,16 @@ withLimit(reading('causes', 'counts the dead letters by cause, most frequent fir
     inTerminal(options, async (terminal) => (await letters()).listCauses(terminal, options)),
 );
 
-narrowing('explain', 'says what the dead letters of a queue or a cause have in common').action(
-  (options: FilterOptions & WebOptions) =>
+narrowing('explain', 'says what the letters of a queue or a cause have in common')
+  .addOption(stateOption('dead,retrying'))
+  .option(
+    '--sample <duration>',
+    "compares them with the queue's live traffic of this long, such as 30s. It keeps no message",
+    readDuration,
+  )
+  .action((options: FilterOptions & WebOptions) =>
     inTerminal(options, async (terminal) => (await import('./desk/explain.ts')).explainLetters(terminal, options)),
-);
+  );
 
 withLimit(reading('list [ids...]', 'lists dead letters, newest first')).action(
   (ids: string[], options: FilterOptions & ListOptions) =>
@@ -143,6 +172,8 @@ changing('redrive', "runs dead jobs again with a new set of attempts, and sends 
       .preset('0')
       .argParser(readShare),
   )
+  .addOption(stateOption().conflicts('again'))
+  .option('--limit <count>', 'redrives only this many, beginning with those that died first', readCount)
   .option('--to <queue>', "sends other programs' letters to this queue instead of their own", readFilter)
   .option('--rate <count>', 'redrives at most this many per second', readCount)
   .option(
@@ -152,7 +183,7 @@ changing('redrive', "runs dead jobs again with a new set of attempts, and sends 
 changing(
   'discard',
   'gives up on dead letters, so that they no longer count as a problem. The command restore undoes this',
-);
+).addOption(stateOption());
 changing('restore', 'turns discarded jobs back into dead letters');
 
 withWait(

@@ -45,7 +45,7 @@ export async function changeLetters(
   const selection =
     ids.length > 0
       ? { message_ids: ids }
-      : { filter: await readFilter(terminal, { ...options, discarded: action === 'restore' }) };
+      : { filter: await readFilter(terminal, action === 'restore' ? { ...options, state: 'discarded' } : options) };
   const command = {
     selection: { ...selection, preview },
     // The API requires a reason even for a dry run.

@@ -21,7 +21,7 @@ export interface FilterOptions {
   /** In ISO 8601. */
   since?: string;
   until?: string;
-  discarded?: boolean;
+  state?: 'dead' | 'retrying' | 'dead_or_retrying' | 'discarded' | 'any' | undefined;
 }
 
 export type Filter = Record<string, string | string[] | undefined>;
@@ -77,11 +77,12 @@ function chooseKinds(given: string | string[] = []): Filter {
 
 /** Builds the API filter. Rejects unless `--cause`, if given, matches exactly one cause among the selected dead letters. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
-  const { kind, queue, fate, cause, source, reason, title, search, where, since, until, discarded } = options;
-  const queues = await chooseQueues(terminal, queue, { mayBeUnlisted: discarded === true || 'again' in options });
+  const { kind, queue, fate, cause, source, reason, title, search, where, since, until, state = 'dead' } = options;
+  const queues = await chooseQueues(terminal, queue, {
+    mayBeUnlisted: state === 'discarded' || state === 'any' || 'again' in options,
+  });
   if (search !== undefined && !(await terminal.web.tryLogin()))
     terminal.note('Without a login, a search only reads titles and errors. Set INGESTION_TOKEN.');
-  const state = discarded ? 'discarded' : 'dead';
   const filter = {
     state,
     ...chooseKinds(kind),
@@ -108,8 +109,7 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
     throw mistake(`--cause "${cause}" matches ${matching.length} causes. Give the ID of one:\n${listed(matching)}`);
   if (more)
     throw mistake('There are too many causes to search. Add a filter such as --kind, or give the whole cause_key.');
-  if (causes.length === 0)
-    throw mistake(`--cause "${cause}" matches no cause, because no ${state} letter is selected.`);
+  if (causes.length === 0) throw mistake(`--cause "${cause}" matches no cause, because no letter is selected.`);
   throw mistake(
     `--cause "${cause}" matches no cause of the selected letters. The most frequent are:\n${listed(causes)}`,
   );

@@ -129,7 +129,7 @@ test('a desk takes the queues that it may, retries, and gives everything back', 
   }
   expect(await desk(env, '--give-back', '--yes')).toContain('Given back: 0');
   expect(await states()).toEqual([...Array<string>(4).fill('discarded'), 'stored', 'stored']);
-  const restorable = conditionOfAction('restore', { scope: null }, 1);
+  const restorable = conditionOfAction({ act: 'restore', selection: { scope: null } }, 1);
   expect(
     await queryOnce(database.url, `select from ingestion.messages m where ${restorable.sql}`, restorable.values),
   ).toEqual([]);

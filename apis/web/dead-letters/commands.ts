@@ -173,7 +173,11 @@ export function registerCommands(
       };
       const reader = await readerOf({ pool, kinds, guard }, request, reply, 'operator');
       const { access, signal } = reader;
-      const { selection, leftOut: unread } = await readSelection(asked.selection, options, reader);
+      const { selection, leftOut: unread } = await readSelection(
+        asked.selection,
+        { ...options, isDryRun: asked.dry_run === true },
+        reader,
+      );
       const command: Command = { ...options, selection, allowedTargets: access.member?.patterns ?? null };
       const context = { kinds, env, ...operatorOf(request, access) };
       if (asked.dry_run === true)

@@ -6,6 +6,7 @@ import {
   type DeadLetterRow,
   type LetterGroup as KnownGroup,
 } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { countStates } from '../../../db/destination/dead-letters/states.ts';
 import { findHolding } from '../../../db/destination/waits/links.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
@@ -17,7 +18,7 @@ import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, NoBroker, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { registerExport } from './export.ts';
-import { filterFields, ForeignFields, type Reader, selectLetters, Unread } from './filter.ts';
+import { filterFields, ForeignFields, Hint, type Reader, selectLetters, Unread } from './filter.ts';
 import { Preview, readPreviews } from '../desk/letter-content.ts';
 import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
@@ -73,6 +74,7 @@ export const LetterGroup = named('LetterGroup', {
 export const LetterGroupPage = named('LetterGroupPage', {
   groups: Type.Array(LetterGroup, { description: 'Largest group first.' }),
   unread: Unread,
+  hint: Hint,
   next: Next,
 });
 const groupsSchema = {
@@ -97,12 +99,32 @@ const ListedLetter = named('Letter', {
   holds_wait: Type.Optional(Type.Boolean({ description: 'True if a message waits for it. Otherwise missing.' })),
   preview: Type.Optional(Preview),
 });
-export const LetterPage = named('LetterPage', { dead_letters: Type.Array(ListedLetter), unread: Unread, next: Next });
+export const LetterPage = named('LetterPage', {
+  dead_letters: Type.Array(ListedLetter),
+  unread: Unread,
+  hint: Hint,
+  next: Next,
+});
 const lettersSchema = {
   tags,
   summary: 'List dead letters, sorted by the time of dead-lettering',
   querystring: LetterQuery,
   response: { 200: LetterPage },
+};
+
+export const LetterCounts = named('LetterCounts', {
+  dead: Type.Integer(),
+  retrying: Type.Integer(),
+  discarded: Type.Integer(),
+  unread: Unread,
+  hint: Hint,
+});
+const countsSchema = {
+  tags,
+  summary: 'Count the letters of a filter in each state',
+  description: 'Without `state`, it counts all three.',
+  querystring: strict('CountQuery', filterFields),
+  response: { 200: LetterCounts },
 };
 
 type DeadLetterServices = LetterServices & { queues: Pick<Services['queues'], 'readyIn' | 'note'> };
@@ -150,11 +172,18 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
   app.get('/v0/dead-letters/groups', { ...options, schema: groupsSchema }, async (request, reply) => {
     const { after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (letters, causeKey) => ({ letters: Number(letters), causeKey }));
-    const { selection, counts } = await selectLetters(asked, await readerOf(services, request, reply));
+    const { selection, notes } = await selectLetters(asked, await readerOf(services, request, reply));
     if (selection === undefined) return { groups: [], next: null };
     const groups = await onDestination(() => readLetterGroups(pool, selection, limit + 1, place));
     const { page, next } = pageOf(groups, limit, (last) => writeCursor(last.letters, last.causeKey));
-    return { groups: page.map((group) => shownGroup(group, kinds)), ...counts, next };
+    return { groups: page.map((group) => shownGroup(group, kinds)), ...notes, next };
+  });
+
+  app.get('/v0/dead-letters/counts', { ...options, schema: countsSchema }, async (request, reply) => {
+    const reader = await readerOf(services, request, reply);
+    const { selection, notes } = await selectLetters({ state: 'any', ...request.query }, reader);
+    if (selection === undefined) return { dead: 0, retrying: 0, discarded: 0 };
+    return { ...(await onDestination(() => countStates(pool, selection))), ...notes };
   });
 
   app.get('/v0/dead-letters', { ...options, schema: lettersSchema }, async (request, reply) => {
@@ -162,11 +191,11 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order, limit: limit + 1, after: place };
     const reader = await readerOf(services, request, reply);
-    const { selection, counts } = await selectLetters(asked, reader, { ...range, only: message_id, looksAhead: true });
+    const { selection, notes } = await selectLetters(asked, reader, { ...range, only: message_id, looksAhead: true });
     if (selection === undefined) return { dead_letters: [], next: null };
     const letters = await onDestination(() => readDeadLetters(pool, selection, range));
     const { page, next } = pageOf(letters, limit, (last) => writeCursor(last.died, last.messageId));
-    return { dead_letters: await shownLetters(page, reader), ...counts, next };
+    return { dead_letters: await shownLetters(page, reader), ...notes, next };
   });
 
   registerExport(app, services);

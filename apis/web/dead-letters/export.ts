@@ -7,7 +7,7 @@ import { FOR_TEAMS } from '../access/guard.ts';
 import { withoutHidden } from '../messages/content.ts';
 import { onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
-import { filterFields, selectLetters, Unread } from './filter.ts';
+import { filterFields, Hint, selectLetters, Unread } from './filter.ts';
 import { readSmallDocuments } from '../desk/letter-document.ts';
 import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices } from './letter.ts';
@@ -26,7 +26,12 @@ const ExportedLetter = named('ExportedLetter', {
   ),
 });
 export type ExportedLetter = Static<typeof ExportedLetter>;
-const ExportPage = named('ExportPage', { dead_letters: Type.Array(ExportedLetter), unread: Unread, next: Next });
+const ExportPage = named('ExportPage', {
+  dead_letters: Type.Array(ExportedLetter),
+  unread: Unread,
+  hint: Hint,
+  next: Next,
+});
 export type ExportPage = Static<typeof ExportPage>;
 
 const schema = {
@@ -50,7 +55,7 @@ export function registerExport(app: HttpServer, services: LetterServices): void 
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order: 'newest', limit: PAGE.letters, after: place } as const;
     const reader = await readerOf(services, request, reply);
-    const { selection, counts } = await selectLetters(asked, reader, { ...range, only: id });
+    const { selection, notes } = await selectLetters(asked, reader, { ...range, only: id });
     if (selection === undefined) return { dead_letters: [], next: null };
     const found = await onDestination(() => readDeadLetters(pool, selection, range));
     const ids = found.map(({ messageId }) => messageId);
@@ -67,10 +72,10 @@ export function registerExport(app: HttpServer, services: LetterServices): void 
     // Concurrent redrives can shorten a page, so only an empty page marks the end.
     const last = id === undefined ? found[bodies.length - 1] : undefined;
     // The next page begins after the last exported letter, so it may meet the unread ones after that again.
-    const { counts: passed } =
-      last && counts.unread && bodies.length < PAGE.letters
+    const { notes: passed } =
+      last && notes.unread && bodies.length < PAGE.letters
         ? await selectLetters(asked, reader, { ...range, limit: bodies.length })
-        : { counts };
+        : { notes };
     return { dead_letters: letters, ...passed, next: last ? writeCursor(last.died, last.messageId) : null };
   });
 }

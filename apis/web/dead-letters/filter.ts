@@ -17,11 +17,15 @@ import { KindAsked, namesAsked } from '../by-kind.ts';
 import { withinTime } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
 import { FateName } from '../desk/letter-facts.ts';
-import { requireKnownFields } from '../desk/known-fields.ts';
+import { findUnknownFields } from '../desk/known-fields.ts';
 import { queueFields, QueueName } from '../desk/queue-choice.ts';
 
-export const LetterState = Type.Enum(['dead', 'discarded'], {
-  description: 'dead: needs a decision by an operator. discarded: abandoned, with a reason.',
+export const LetterState = Type.Enum(['dead', 'retrying', 'discarded'], {
+  description:
+    "dead: needs a decision by an operator. retrying: another program's letter that waits for an automatic retry, or for its outcome. discarded: abandoned, with a reason.",
+});
+const SelectedStates = Type.Enum(['dead', 'retrying', 'dead_or_retrying', 'discarded', 'any'], {
+  description: 'Default: dead and discarded letters. The times of a retrying letter are those of its first death.',
 });
 export const Reason = Type.Enum([
   'attempts_exhausted',
@@ -46,8 +50,18 @@ export const Unread = Type.Optional(
   }),
 );
 
+export const Hint = Type.Optional(
+  Type.String({ description: 'Names the fields in `where` that no letter has. Missing if there are none.' }),
+);
+
+/** These fields of a response say what a search could not do. Each is missing unless it applies. */
+export interface SearchNotes {
+  unread?: number;
+  hint?: string;
+}
+
 export const filterFields = {
-  state: Type.Optional(LetterState),
+  state: Type.Optional(SelectedStates),
   source: Type.Optional(Type.String({ minLength: 1, maxLength: 63 })),
   kind: KindAsked,
   kinds: Type.Optional(
@@ -81,7 +95,7 @@ export const filterFields = {
         'Conditions that must all hold, such as `body.currency=CHF`. They require a login. Fields are `key`, `exchange`, `type`, `app_id` ' +
         'and the other properties, `header.NAME` and `body.PATH`. The operators are `=`, `!=`, `<`, `<=`, `>`, `>=`, and `~` for "contains". ' +
         `A test follows a colon, as in \`body.email:missing\`: ${TESTS.join(', ')}. A backslash escapes an operator in a name. ` +
-        'A field that no letter has is an error.',
+        'If no letter has a field, the response has a `hint`.',
     }),
   ),
   died_from: Type.Optional(TimeAsked('Only messages dead-lettered at this time or later')),
@@ -165,29 +179,34 @@ async function collect(hits: AsyncIterable<Hit>, most: number, page: Page | unde
 
 /**
  * Turns the filter of a request into a selection, which is undefined if it can never match. The search finds all its matches, or only
- * those on one `page`. `counts` has the field `unread` of a response, if that is not 0.
+ * those on one `page`. `typo` is the hint for a field that seems misspelled, and whose condition therefore holds for all letters.
  */
 export async function selectLetters(
   asked: LetterFilter,
   { readsData, ...reader }: Reader,
   page?: Page,
-): Promise<{ selection: Selection | undefined; counts: { unread?: number } }> {
+): Promise<{ selection: Selection | undefined; notes: SearchNotes; typo?: string | undefined }> {
   const { q } = asked;
   const filter = readLetterFilter(await withQueueNames(asked, reader), reader.kinds);
   const { scope } = reader.access;
   const where = readConditions(asked.where);
   const selection = filter && { scope, filter, messageIds: page?.only === undefined ? undefined : [page.only] };
-  if (!selection || (q === undefined && where.length === 0)) return { selection, counts: {} };
+  if (!selection || (q === undefined && where.length === 0)) return { selection, notes: {} };
   if (where.length > 0 && !readsData)
     throw new ApiError(401, 'NOT_LOGGED_IN', 'A filter by fields reads the bodies of letters. Log in as a viewer.');
-  if (where.length > 0 && !page?.after) await requireKnownFields(where, { scope, filter }, reader);
+  const unknown = where.length > 0 && !page?.after ? await findUnknownFields(where, { scope, filter }, reader) : [];
   const search = { kinds: reader.kinds, wanted: q === undefined ? undefined : wantedOf(q), where, readsData };
   const by = where.length > 0 ? 'where' : 'q';
   const limit = { time: SEARCH_TIME[by], message: `There are too many letters to search. ${ADVICE}` };
   const { matches, unread } = await withinTime(limit, reader.signal, (signal) =>
     collect(searchSelection({ ...reader, signal }, selection, search, page), MAX_MATCHES[by], page),
   );
-  return { selection: { ...selection, search: { q, where, matches } }, counts: unread > 0 ? { unread } : {} };
+  const hint = unknown.map((one) => one.hint).join(' ');
+  return {
+    selection: { ...selection, search: { q, where, matches } },
+    notes: { ...(unread > 0 && { unread }), ...(hint !== '' && { hint }) },
+    typo: unknown.find(({ seemsMisspelled }) => seemsMisspelled && matches.length > 0)?.hint,
+  };
 }
 
 function readTime(name: string, text: string): string {

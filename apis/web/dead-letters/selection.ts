@@ -5,6 +5,8 @@ import { TAKES } from '../../../db/destination/dead-letters/operations.ts';
 import { countLeftOut, findPreview } from '../../../db/destination/dead-letters/previews.ts';
 import type { Scope } from '../../../db/destination/dead-letters/scope.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
+import { countStates } from '../../../db/destination/dead-letters/states.ts';
+import { statesTakenBy, takesRetrying } from '../../../db/destination/dead-letters/taken.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
@@ -12,7 +14,15 @@ import { counted } from '../../../runtime/progress.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { onDestination } from '../requests.ts';
 import { Uuid } from '../schemas.ts';
-import { LetterFilter, type Reader, readLetterFilter, selectLetters, withQueueNames } from './filter.ts';
+import {
+  LetterFilter,
+  MAX_MATCHES,
+  type Reader,
+  readLetterFilter,
+  type SearchNotes,
+  selectLetters,
+  withQueueNames,
+} from './filter.ts';
 
 export const MAX_IDS = 1_000;
 const MessageIds = Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: MAX_IDS });
@@ -29,7 +39,7 @@ export const SelectionAsked = Type.Union(
       {
         additionalProperties: false,
         description:
-          'Selects all matching dead letters; an empty filter selects all. `state` is ignored. A redrive leaves out letters of unknown fate, unless `fate` selects them.',
+          'Selects all matching dead letters; an empty filter selects all. It only takes retrying letters if `state` is `retrying` or `dead_or_retrying`, and then ends their retries. A redrive leaves out letters of unknown fate, unless `fate` selects them.',
       },
     ),
   ],
@@ -43,16 +53,22 @@ export const UnknownFates = Type.Optional(
   }),
 );
 
+export const RetryingLeftOut = Type.Optional(
+  Type.Integer({
+    description: 'How many further letters match the filter, but are left out because they are retrying. Missing if 0.',
+  }),
+);
+
 /** The fields of a response that count the letters which are not selected. Each is missing if it is 0. */
-export interface LeftOut {
-  unread?: number;
+export interface LeftOut extends SearchNotes {
   unknown_fates?: number;
+  retrying_left_out?: number;
 }
 
 /** Rejects with an `ApiError` if the filter is invalid or can never match, or if the preview is unknown. */
 export async function readSelection(
   asked: Static<typeof SelectionAsked>,
-  action: Pick<Command, 'act' | 'again'>,
+  action: Pick<Command, 'act' | 'again'> & { isDryRun: boolean },
   reader: Reader,
 ): Promise<{ selection: Selection; leftOut: LeftOut }> {
   const { scope } = reader.access;
@@ -61,7 +77,13 @@ export async function readSelection(
     const messageIds = [...new Set(asked.message_ids.map((id) => id.toLowerCase()))];
     return { selection: { scope, messageIds, counted: previewed }, leftOut: {} };
   }
-  const { selection, leftOut } = await readFilter(await withQueueNames(asked.filter, reader), action, reader);
+  const { selection, leftOut, typo } = await readFilter(await withQueueNames(asked.filter, reader), action, reader);
+  if (typo !== undefined && !previewed && !action.isDryRun)
+    throw new ApiError(
+      400,
+      'FIELD_UNKNOWN',
+      `${typo} Nothing was changed. Correct the name, or else make a dry run, and pass its preview.`,
+    );
   return { selection: { ...selection, counted: previewed }, leftOut };
 }
 
@@ -81,31 +103,49 @@ async function readFilter(
   asked: Omit<LetterFilter, 'queue_patterns'>,
   { act, again }: Pick<Command, 'act' | 'again'>,
   reader: Reader,
-): Promise<{ selection: Selection; leftOut: LeftOut }> {
+): Promise<{ selection: Selection; leftOut: LeftOut; typo?: string | undefined }> {
   const filter = readLetterFilter(asked, reader.kinds);
   if (filter === undefined)
     throw invalidRequest(
       'The filter contains a NUL or half of a surrogate pair, which no source, kind or title has. Remove that character.',
     );
-  // Ignore the filter's state, because the command implies it. For example, a restore applies only to discarded messages.
-  delete filter.state;
+  const { scope } = reader.access;
+  const command = { act, selection: { scope, filter }, again: again === true };
+  // Apart from that, the command implies the state. For example, a restore applies only to discarded messages.
+  if (!takesRetrying(command)) delete filter.state;
   if (again && (filter.cause_key ?? filter.reason))
     throw invalidRequest('Letters that were sent back have no cause or reason. Select them by kind, title or time.');
-  const { scope } = reader.access;
-  if ((asked.q ?? asked.where) === undefined) return { selection: { scope, filter }, leftOut: {} };
-  if (again)
+  if (again && (asked.q ?? asked.where) !== undefined)
     throw invalidRequest('Letters that were sent back cannot be searched. Select them by kind, title or time.');
-  const { selection, counts } = await selectLetters({ ...asked, state: TAKES[act] }, reader);
-  return { selection: { ...selection, scope, filter }, leftOut: counts };
+  const leavesOutRetrying = statesTakenBy(command) === 'dead' && !again && namesOfForeign(reader.kinds).length > 0;
+  const retrying = leavesOutRetrying ? await countRetrying(asked, reader) : 0;
+  const { selection, notes, typo } = await selectLetters({ ...asked, state: statesTakenBy(command) }, reader);
+  return {
+    selection: { ...selection, scope, filter },
+    leftOut: { ...notes, ...(retrying > 0 && { retrying_left_out: retrying }) },
+    typo,
+  };
+}
+
+async function countRetrying(asked: LetterFilter, reader: Reader): Promise<number> {
+  try {
+    const { selection } = await selectLetters({ ...asked, state: 'retrying' }, reader);
+    return selection ? (await onDestination(() => countStates(reader.pool, selection))).retrying : 0;
+  } catch (error) {
+    // This count is only a note, so it must not stop a command that takes fewer letters.
+    if (error instanceof ApiError && error.code === 'TOO_MANY_MATCHES') return MAX_MATCHES.q;
+    throw error;
+  }
 }
 
 /** Explains why a command has found no letters. */
 export async function nothingSelected(
   pool: Pool,
-  { act, selection, again }: Command,
+  command: Command,
   kinds: Kinds,
-  { unread = 0, unknown_fates: unknown = 0 }: LeftOut,
+  { unread = 0, unknown_fates: unknown = 0, retrying_left_out: retrying = 0, hint }: LeftOut,
 ): Promise<ApiError> {
+  const { act, selection, again } = command;
   const refusal = (message: string) => new ApiError(400, 'NOTHING_SELECTED', message);
   if (selection.counted)
     return refusal(
@@ -120,8 +160,14 @@ export async function nothingSelected(
     return refusal(
       `Nothing was redriven. The filter only matches ${counted(unknown, 'letter')} of unknown fate, which the service may have processed already. Check that, and select such letters by ID or with --fate unknown.${ofUnread}`,
     );
-  if (selection.filter || !selection.messageIds)
-    return refusal(`No letter in state ${TAKES[act]} matches the filter.${ofUnread} Change the filter.`);
+  if (retrying > 0)
+    return refusal(
+      `No dead letter matches the filter, but ${counted(retrying, 'retrying letter does', 'retrying letters do')}.${ofUnread} To ${act} retrying letters, add --state dead,retrying.`,
+    );
+  if (selection.filter || !selection.messageIds) {
+    const state = statesTakenBy(command).replaceAll('_', ' ');
+    return refusal(`No letter in state ${state} matches the filter.${ofUnread} ${hint ?? 'Change the filter.'}`);
+  }
   const states = [...new Set((await readStates(pool, selection.scope, selection.messageIds)).values())];
   if (states.length === 0)
     return new ApiError(
@@ -131,6 +177,6 @@ export async function nothingSelected(
     );
   const message = `To ${act} letters, they have to be ${TAKES[act]}, but these are ${states.sort().join(', ')}.`;
   const maySendAgain = act === 'redrive' && states.includes('stored') && namesOfForeign(kinds).length > 0;
-  const hint = maySendAgain ? ' To send the letter of another program once more, use the option "again".' : '';
-  return new ApiError(409, 'LETTER_STATE', message + hint);
+  const advice = maySendAgain ? ' To send the letter of another program once more, use the option "again".' : '';
+  return new ApiError(409, 'LETTER_STATE', message + advice);
 }

@@ -1,4 +1,5 @@
-// Refuses a condition on a field that no letter has. A misspelled one would select nothing, or with `!=` and `:missing` everything.
+// Checks the conditions on fields that no letter has. That can be the whole incident, as when a producer has renamed a field. But it can also
+// be a misspelling, which selects nothing, or with `!=` and `:missing` everything.
 import distance from 'leven';
 import { scanDeadJobs } from '../../../db/destination/dead-letters/scan.ts';
 import { EVERYTHING } from '../../../db/destination/dead-letters/scope.ts';
@@ -7,7 +8,7 @@ import { sampleAny, type SampledLetter, sampleNewest, withFields } from '../../.
 import { type CurrentFields, readCurrentFields, type SearchContext } from '../../../desk/search/current.ts';
 import { isShownByAnyLetter } from '../../../desk/search/search.ts';
 import { isCredentialName } from '../../../messages/credentials.ts';
-import { type Fields, fieldsIn, isHiddenBy } from '../../../messages/fields/fields.ts';
+import { type Fields, fieldsIn, isHiddenBy, isOfBody } from '../../../messages/fields/fields.ts';
 import { PROPERTY_FIELDS, viewOf } from '../../../messages/fields/view.ts';
 import type { Where } from '../../../messages/fields/where.ts';
 import { parseJson } from '../../../messages/json.ts';
@@ -38,19 +39,33 @@ function nearestTo(field: string, names: Iterable<string>): string | undefined {
 const wordsOf = (field: string): string[] =>
   PROPERTY_FIELDS.includes(field) ? [field.replaceAll('_', '')] : (field.match(/[a-z\d]+/gi) ?? []).slice(1);
 
-function refusalOf(field: string, kinds: Kinds, names: Iterable<string>, isComplete: boolean): ApiError {
+export interface UnknownField {
+  field: string;
+  hint: string;
+  /** Whether the letters have a field whose name is nearly the same. */
+  seemsMisspelled: boolean;
+}
+
+const MAX_TYPOS = 2;
+
+/** Throws an `ApiError` if no letter could ever show the field. */
+function describeUnknown(field: string, kinds: Kinds, names: Iterable<string>, isComplete: boolean): UnknownField {
   const quoted = JSON.stringify(field);
   const isHidden =
     (field.startsWith('header.') && isCredentialName(field)) ||
     [...kinds.values()].some(({ hide = [] }) => isHiddenBy(hide, field));
-  if (isHidden) return new ApiError(400, 'FIELD_HIDDEN', `The field ${quoted} is hidden, so it cannot be filtered.`);
+  if (isHidden) throw new ApiError(400, 'FIELD_HIDDEN', `The field ${quoted} is hidden, so it cannot be filtered.`);
   const nearest = nearestTo(field, names);
-  return new ApiError(
-    400,
-    'FIELD_UNKNOWN',
-    `No letter ${isComplete ? '' : 'that we had time to check '}shows the field ${quoted}.` +
-      `${nearest === undefined ? '' : ` The nearest one is ${JSON.stringify(nearest)}.`} Fields are key, exchange, type, app_id and the other properties, header.NAME and body.PATH.`,
-  );
+  const suggestion = nearest === undefined ? '' : ` The nearest one is ${JSON.stringify(nearest)}.`;
+  const hint = `No letter ${isComplete ? '' : 'that we had time to check '}shows the field ${quoted}.${suggestion}`;
+  if (!isOfBody(field) && !field.startsWith('header.') && !PROPERTY_FIELDS.includes(field))
+    throw new ApiError(
+      400,
+      'FIELD_UNKNOWN',
+      `${hint} Fields are key, exchange, type, app_id and the other properties, header.NAME and body.PATH.`,
+    );
+  const seemsMisspelled = nearest !== undefined && distance(field.toLowerCase(), nearest.toLowerCase()) <= MAX_TYPOS;
+  return { field, hint, seemsMisspelled };
 }
 
 /** Remembers the names of the fields that we have seen, and which of the wanted ones are not among them. */
@@ -71,8 +86,8 @@ function createNames(wanted: readonly string[]) {
 }
 type Names = ReturnType<typeof createNames>;
 
-/** Looks among the selected letters first, and then among all others in its scope. Resolves with the first field that none of them has. */
-async function findUnknown(current: CurrentFields, selection: Selection, names: Names): Promise<string | undefined> {
+/** Looks among the selected letters first, and then among all others in its scope. The fields that none of them has stay `unseen`. */
+async function lookForFields(current: CurrentFields, selection: Selection, names: Names): Promise<void> {
   const { pool, kinds, signal } = current;
   async function learnFrom(sample: readonly SampledLetter[]): Promise<void> {
     for await (const [, fields] of withFields(current, sample)) {
@@ -92,29 +107,26 @@ async function findUnknown(current: CurrentFields, selection: Selection, names: 
         if (scanned?.[1]) names.learn(fieldsIn(viewOf(kinds, scanned[0], scanned[1], parseJson)));
         if (!names.unseen.has(field)) break;
       }
-    if (names.unseen.has(field)) return field;
   }
-  return undefined;
 }
 
-/** Rejects with an `ApiError` (400). It does not if we hold no letters at all. */
-export async function requireKnownFields(
+/** Rejects with an `ApiError` (400) for a hidden or impossible field. Finds nothing if we hold no letters at all. */
+export async function findUnknownFields(
   where: readonly Where[],
   selection: Selection,
   context: SearchContext,
-): Promise<void> {
+): Promise<UnknownField[]> {
   const names = createNames(where.map(({ field }) => field));
   const { signal, release } = follow(context.signal, AbortSignal.timeout(responseTimeout(SCAN_TIME)));
-  const unknown = await onDestination(async () => {
+  await onDestination(async () => {
     try {
-      return await findUnknown(await readCurrentFields({ ...context, signal }), selection, names);
+      await lookForFields(await readCurrentFields({ ...context, signal }), selection, names);
     } catch (error) {
       if (error !== signal.reason) throw error;
-      return [...names.unseen][0];
     } finally {
       release();
     }
   });
-  if (unknown !== undefined && (names.hasLetters || signal.aborted))
-    throw refusalOf(unknown, context.kinds, names.seen, !signal.aborted);
+  if (!names.hasLetters && !signal.aborted) return [];
+  return [...names.unseen].map((field) => describeUnknown(field, context.kinds, names.seen, !signal.aborted));
 }

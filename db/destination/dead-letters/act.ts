@@ -8,17 +8,32 @@ import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from 
 import { assignGroup, discard, edit, redrive, rename, restore, sendAgain } from '../messages/transitions.ts';
 import { lettersOf } from './letters-sql.ts';
 import { type Operation, scopeOf } from './operations.ts';
-import { conditionOfAction } from './taken.ts';
+import { SHORT_LIST } from './selection.ts';
+import { conditionOfAction, TURN } from './taken.ts';
 
 export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
 
 const ofOperation = (value: string) => `(select ${value} from ingestion.operations where id = $1)`;
 /**
- * SQL condition for the dead letters that operation `$1` has yet to process. Uses subqueries, because with a join or an `or`, each batch
+ * SQL for the last dead letter that operation `$1` has processed. Uses subqueries, because with a join or an `or`, each batch
  * would rescan the index from the start. Before the first batch, the cursor is null, so we substitute `-infinity` and an arbitrary UUID.
  */
-const REMAINING = `(m.died_at, m.message_id) >
-  (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
+const CURSOR = `(${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
+
+/** Returns a query for the time and the ID of the next `$2` letters of operation `$1`, and the values of its further parameters. */
+function nextOf(operation: Operation): { next: string; values: unknown[] } {
+  const { id, act, filter, hasIds, total, queues, again = false } = operation;
+  const counted = { by: 'operation', id, listed: hasIds ? total : undefined } as const;
+  const selection = { scope: scopeOf(operation), filter: filter ?? undefined, counted };
+  const { sql, values, parts } = conditionOfAction({ act, selection, again }, 4);
+  if (!again && (queues.length === 0 || act === 'rebuild'))
+    return { next: firstLetters({ parts }, { sort: 'asc', limit: '$2', after: CURSOR }), values };
+  // With any other index than that of the turns, each batch would sort all remaining letters. That is only faster if they are few.
+  const condition = again || total <= SHORT_LIST ? sql : `m.died_at is not null and coalesce(${sql}, false)`;
+  const next = `select ${TURN} as died_at, m.message_id from ${lettersOf(operation)} m
+                 where ${condition} and (${TURN}, m.message_id) > ${CURSOR} order by 1, 2 limit $2`;
+  return { next, values };
+}
 
 /** Returns the next batch of dead letters, oldest first. Capped at `bytes`, but includes at least one dead letter unless none remain. */
 export async function readNextLetters(
@@ -27,12 +42,7 @@ export async function readNextLetters(
   limit: number,
   bytes: number,
 ): Promise<TakenLetter[]> {
-  const { id, act, filter, hasIds, total, again } = operation;
-  const counted = { by: 'operation', id, listed: hasIds ? total : undefined } as const;
-  const condition = conditionOfAction(act, { scope: scopeOf(operation), filter: filter ?? undefined, counted }, 4);
-  const next = again
-    ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${REMAINING} order by died_at, message_id limit $2`
-    : firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING });
+  const { next, values } = nextOf(operation);
   const { rows } = await client.query<[revision: number, diedAt: string, ...MessageColumns]>({
     rowMode: 'array',
     text: `with next as materialized (${next}), sized as materialized (
@@ -44,7 +54,7 @@ export async function readNextLetters(
      select m.revision, s.died_at::text, ${MESSAGE_COLUMNS}
        from sized s join ingestion.messages m using (message_id) ${joinBodies()}
       where coalesce(s.size, 0) <= $3 or s.place = 1 order by s.place`,
-    values: [id, limit, bytes, ...condition.values],
+    values: [operation.id, limit, bytes, ...values],
   });
   const messageOf = messageReader();
   return rows.map(([revision, diedAt, ...columns]) => ({ ...messageOf(...columns), revision, diedAt }));

@@ -1,24 +1,21 @@
 import { randomUUID } from 'node:crypto';
 import { NO_GROUP } from '../../../messages/placement.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import { type Action, type Operation, readOperation, scopeOf, TAKES } from './operations.ts';
+import { type Operation, readOperation, scopeOf, TAKES } from './operations.ts';
 import { EVERYTHING, type Scope } from './scope.ts';
-import { askedFilter, idsOf, recordedFilter, type Selection } from './selection.ts';
-import { conditionOfAction } from './taken.ts';
-import { IS_GIVEN_BACK, lettersOf } from './letters-sql.ts';
+import { endRetriesOf } from './retrying.ts';
+import { askedFilter, idsOf, IS_RETRYING_LETTER, recordedFilter } from './selection.ts';
+import { type Selecting, takenBy, takesRetrying } from './taken.ts';
+import { IS_GIVEN_BACK } from './letters-sql.ts';
 import { tableOf } from '../sinks/table.ts';
 import { writeAudit } from '../access/users.ts';
 
-export interface Command {
-  act: Action;
-  selection: Selection;
+export interface Command extends Selecting {
   actor: string;
   comment: string | null;
   rate: number | null;
   maxDeadShare: number | null;
   body?: Buffer;
-  /** Selects dead letters that were already sent back to another program and now count as stored. */
-  again?: boolean;
   /** The queue that gets the letters, which must all belong to other programs. */
   to?: string | null;
   /** The shown names of `to`, or of the queue that an edit has chosen, in the virtual hosts of the letters. */
@@ -43,16 +40,33 @@ export interface SelectedKind {
 
 /** Counts the selected letters by kind, largest first. */
 export function countSelected(client: Pool | PoolClient, command: Command) {
-  const { sql, values } = conditionOfAction(command.act, command.selection, 1);
+  const { rows, values } = takenBy(command, 1);
   const text = `
     select kind, sum(letters)::int as letters, case when every(died_in is not null) then array_agg(died_in) end as queues
-      from (select m.kind, m.died_in, count(*) as letters from ${lettersOf(command)} m where ${sql} group by 1, 2) counts
+      from (select m.kind, m.died_in, count(*) as letters from ${rows} m group by 1, 2) counts
      group by 1 order by 2 desc, 1`;
   return rowsOf<SelectedKind>(client, text, values);
 }
 
+/** Lists the letters of a command if its filter cannot tell them later. It then also ends the retries of those that are retrying. */
+async function listLetters(client: PoolClient, command: Command): Promise<string[] | undefined> {
+  if (command.limit === undefined && !command.onlyForeign && !takesRetrying(command)) return undefined;
+  const { rows, values } = takenBy(command, 1);
+  const text = `select message_id, state = 'waiting' from ${rows} m`;
+  const letters = await rowsOf<[id: string, isRetrying: boolean]>(client, { rowMode: 'array', text, values });
+  await endRetriesOf(
+    client,
+    letters.flatMap(([id, isRetrying]) => (isRetrying ? id : [])),
+  );
+  return letters.map(([id]) => id);
+}
+
+async function readClock(client: PoolClient): Promise<string | undefined> {
+  return (await rowsOf<{ now: string }>(client, 'select clock_timestamp()::text as now'))[0]?.now;
+}
+
 /**
- * The operation takes over the time and the IDs of its preview, `$14`. If the selection has IDs of its own, `$6`, a letter must be in both
+ * The operation takes over the IDs of its preview, `$14`, and its time, unless it has listed its letters itself at `$19`. If the selection has IDs of its own, `$6`, a letter must be in both
  * lists. Its total is that of the preview, so it also takes over its queues.
  */
 const INSERT = `
@@ -61,32 +75,46 @@ const INSERT = `
   select $1, $2, $3, $4, $5,
          case when $6::uuid[] is null then p.message_ids
               else array(select unnest($6) intersect select unnest(coalesce(p.message_ids, $6)) order by 1) end,
-         $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12, $13, coalesce(p.counted_at, $15::timestamptz),
+         $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12, $13, coalesce($19::timestamptz, p.counted_at, $15::timestamptz),
          array(select distinct unnest($16::text[] || p.queues) order by 1), $17 and (p.id is null or p.queues is not null), $18
     from (select) one left join ingestion.previews p on p.id = $14`;
 
 async function insertOperation(client: PoolClient, command: Command): Promise<Operation | undefined> {
-  const { act, selection, actor, comment, rate, maxDeadShare, body = null, again = false, to = null } = command;
+  const { act, selection, actor, comment, rate, maxDeadShare, limit, body = null, again = false, to = null } = command;
   const { counted } = selection;
-  const [clock] = await rowsOf<{ now: string }>(client, 'select clock_timestamp()::text as now');
+  const countedAt = await readClock(client);
   const counts = await countSelected(client, command);
   if (counts.length === 0 && act !== 'rebuild') return undefined;
+  const listed = await listLetters(client, command);
+  const listedAt = listed && (await readClock(client));
   // If some letters of a preview have changed since, the operation reports them as skipped.
-  const total = counted?.listed ?? counts.reduce((sum, { letters }) => sum + letters, 0);
+  const found = counted?.listed ?? listed?.length ?? counts.reduce((sum, { letters }) => sum + letters, 0);
+  const total = Math.min(found, limit ?? Infinity);
   const id = randomUUID();
   const kinds = counts.slice(0, MAX_KINDS).map(({ kind }) => kind);
   const filter = recordedFilter(selection);
   const queues = [...counts.flatMap((one) => one.queues ?? []), ...(command.targets ?? [])];
   const onlyLetters = act !== 'rebuild' && counts.every((one) => one.queues);
   await client.query(INSERT, [
-    ...[id, act, actor, comment, filter && JSON.stringify(filter), idsOf(selection), body, rate, maxDeadShare],
-    ...[total, kinds, again, to, counted?.id, clock?.now],
-    ...[queues, onlyLetters, command.allowedTargets],
+    ...[
+      id,
+      act,
+      actor,
+      comment,
+      filter && JSON.stringify(filter),
+      listed ?? idsOf(selection),
+      body,
+      rate,
+      maxDeadShare,
+    ],
+    ...[total, kinds, again, to, counted?.id, countedAt],
+    ...[queues, onlyLetters, command.allowedTargets, listedAt],
   ]);
   const operation = await readOperation(client, id);
   const given = Object.entries({
     comment,
     filter: filter ? askedFilter(filter) : null,
+    limit: limit ?? null,
     rate,
     max_dead_share: maxDeadShare,
     again: again || null,
@@ -159,6 +187,8 @@ export const startEditWith = (
   });
 
 async function refusalOfState(client: PoolClient, { messageId, cycle }: EditRequest): Promise<EditRefusal | undefined> {
+  const isRetrying = `select from ingestion.messages m where message_id = $1 and cycle = $2 and ${IS_RETRYING_LETTER}`;
+  if (await hasRow(client, isRetrying, [messageId, cycle])) await endRetriesOf(client, [messageId]);
   const text = 'select state, cycle from ingestion.messages where message_id = $1 for update';
   const [letter] = await rowsOf<{ state: string; cycle: number }>(client, text, [messageId]);
   if (letter === undefined) return { refused: 'unknown' };

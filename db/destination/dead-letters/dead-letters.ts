@@ -1,28 +1,49 @@
 import { causeOf } from '../../../messages/cause.ts';
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts';
-import { type Pool, rowsOf } from '../../pool.ts';
+import { LAST_ID, type Pool, rowsOf } from '../../pool.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { LETTER_FACTS, type LetterFacts } from './fates.ts';
 import { totalsOfQueues } from './letters-sql.ts';
 import type { Scope } from './scope.ts';
-import { conditionOf, type LetterCondition, type LetterState, narrowed, type Selection } from './selection.ts';
+import {
+  conditionOf,
+  DIED_AT,
+  type LetterCondition,
+  type LetterState,
+  mayHaveRetrying,
+  narrowed,
+  REASON,
+  type Selection,
+  STATE,
+} from './selection.ts';
 
 /** Search words count as common if they match at least one in this many dead letters. */
 const COMMON = 20;
 
+interface Page {
+  sort: 'asc' | 'desc';
+  limit: string;
+  /** SQL for the time and the ID of a letter. The page begins after it. */
+  after?: string | undefined;
+}
+
+/** Returns a query for the `died_at` and `message_id` of the first `limit` letters, sorted by `died_at`. */
+export function firstLetters({ parts }: Pick<LetterCondition, 'parts'>, page: Page): string {
+  const { sort, limit } = page;
+  const all = parts.map((part) => `(${firstOfPart(part, page)})`).join(' union all ');
+  return parts.length === 1 ? all : `select * from (${all}) p order by 1 ${sort}, 2 ${sort} limit ${limit}`;
+}
+
 /**
- * Returns a query for the `died_at` and `message_id` of the first `limit` dead letters, sorted by `died_at`. `range` is an extra condition.
  * The planner cannot tell common words from rare ones, and would tokenize every title looking for a rare word. So the query scans the first
  * few rows in sort order, and falls back to the word index if too few match.
  */
-export function firstLetters(
-  { sql, withoutWords }: LetterCondition,
-  { sort, limit, range = 'true' }: { sort: 'asc' | 'desc'; limit: string; range?: string },
-): string {
-  const sorted = `order by m.died_at ${sort}, m.message_id ${sort}`;
-  const first = (from: string) => `select m.died_at, m.message_id from ${from} ${sorted} limit ${limit}`;
+function firstOfPart({ sql, time, withoutWords }: LetterCondition['parts'][number], { sort, limit, after }: Page) {
+  const sorted = `order by ${time} ${sort}, m.message_id ${sort}`;
+  const range = after === undefined ? 'true' : `(${time}, m.message_id) ${sort === 'asc' ? '>' : '<'} ${after}`;
+  const first = (from: string) => `select ${time} as died_at, m.message_id from ${from} ${sorted} limit ${limit}`;
   const among = (condition: string) => `ingestion.messages m where ${condition} and ${range}`;
   if (withoutWords === undefined) return first(among(sql));
   const nearest = `(select * from ${among(withoutWords)} ${sorted} limit ${limit}::bigint * ${COMMON}) m where ${sql}`;
@@ -59,9 +80,9 @@ export interface LetterPlace {
   messageId: string;
 }
 
-const COLUMNS = `m.message_id as "messageId", m.state, m.source, m.kind, m.reason, m.error_kind as "errorKind",
+const COLUMNS = `m.message_id as "messageId", ${STATE} as state, m.source, m.kind, ${REASON} as reason, m.error_kind as "errorKind",
   m.error_message as "errorMessage", m.cause_key as "causeKey", m.title, m.cycle, m.attempt, m.died_in as queue, m.died_of as death,
-  m.first_seen_at as "firstSeenAt", m.died_at as "diedAt", (extract(epoch from m.died_at) * 1000000)::bigint::text as died,
+  m.first_seen_at as "firstSeenAt", ${DIED_AT} as "diedAt", (extract(epoch from ${DIED_AT}) * 1000000)::bigint::text as died,
   ${LETTER_FACTS} as facts`;
 
 /** Like `rowsOf`, for a query of `COLUMNS`. Only the letters of other programs get a queue. */
@@ -77,10 +98,9 @@ export interface LetterOrder {
 
 /** Like `firstLetters`, for the `$3` letters that follow the place in `$1` and `$2`. */
 export function pageOfLetters(condition: LetterCondition, order: LetterOrder['order']): string {
-  const [beyond, sort] = order === 'newest' ? (['<', 'desc'] as const) : (['>', 'asc'] as const);
-  const range = `($1::text is null
-    or (m.died_at, m.message_id) ${beyond} (timestamptz 'epoch' + $1::float8 * interval '1 microsecond', $2::uuid))`;
-  return firstLetters(condition, { sort, limit: '$3', range });
+  const [start, sort] = order === 'newest' ? (['infinity', 'desc'] as const) : (['-infinity', 'asc'] as const);
+  const time = `coalesce(timestamptz 'epoch' + $1::text::float8 * interval '1 microsecond', '${start}')`;
+  return firstLetters(condition, { sort, limit: '$3', after: `(${time}, coalesce($2::uuid, '${LAST_ID}'))` });
 }
 
 export async function readDeadLetters(
@@ -94,7 +114,7 @@ export async function readDeadLetters(
   return readRows(
     pool,
     `with page as materialized (${pageOfLetters(condition, order)})
-     select ${COLUMNS} from page p join ingestion.messages m using (message_id) where m.died_at is not null
+     select ${COLUMNS} from page p join ingestion.messages m using (message_id)
       order by p.died_at ${sort}, p.message_id ${sort}`,
     [after?.died ?? null, after?.messageId ?? null, limit, ...condition.values],
   );
@@ -144,13 +164,12 @@ export async function readLetterGroups(
 ): Promise<LetterGroup[]> {
   const { scope, filter = {}, messageIds, search, counted: time } = selection;
   const { queue, queues: anyQueue, fate, product, died_from: from, died_before: before } = filter;
-  const isTotal = [scope ?? undefined, queue, anyQueue, fate, product, from, before, messageIds, search, time].every(
-    (part) => part === undefined,
-  );
+  const lackedByTotals = [scope ?? undefined, queue, anyQueue, fate, product, from, before, messageIds, search, time];
+  const isTotal = lackedByTotals.every((part) => part === undefined) && !mayHaveRetrying(selection);
   const { sql, values } = conditionOf(selection, 4);
   const counted = isTotal
     ? `select cause_key, source, kind, sum(messages) as letters from ${TOTALS_NOW} m
-        where m.cause_key is not null and ${sql.replace('m.died_at is not null', 'true')} group by 1, 2, 3 having sum(messages) > 0`
+        where m.cause_key is not null and ${sql.replace('m.died_at is not null', `m.state <> 'waiting'`)} group by 1, 2, 3 having sum(messages) > 0`
     : `select m.cause_key, m.source, m.kind, count(*) as letters from ingestion.messages m where ${sql} group by 1, 2, 3`;
   const { rows: groups } = await pool.query<CountedGroup>(
     `select cause_key as "causeKey", sum(letters)::float8 as letters,

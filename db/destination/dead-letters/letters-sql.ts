@@ -24,7 +24,7 @@ const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it agai
  * them as dead, so that the filters of dead letters work on them.
  */
 const SENT_BACK = `(
-  select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, m.changed_at, m.first_seen_at, m.died_in,
+  select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, m.changed_at, m.first_seen_at, m.died_in, m.operation,
          'attempts_exhausted' as reason,
          'transient' as error_kind, '${ASKED_AGAIN}' as error_message,
          '${causeKey('attempts_exhausted', 'transient', ASKED_AGAIN)}'::uuid as cause_key

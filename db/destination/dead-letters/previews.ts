@@ -2,22 +2,21 @@
 import { randomUUID } from 'node:crypto';
 import { cancelStatement } from '../../cancel.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import type { Command } from './commands.ts';
 import { countUnknownAmong } from './fates.ts';
 import type { Scope } from './scope.ts';
-import { type Counted, narrowed } from './selection.ts';
-import { conditionOfAction, leavesOutUnknownFates } from './taken.ts';
+import { type Counted, narrowed, REASON } from './selection.ts';
+import { conditionOfAction, leavesOutUnknownFates, type Selecting, takenBy, TURN } from './taken.ts';
 import { lettersOf } from './letters-sql.ts';
 
 export interface Preview {
   id: string;
   count: number;
+  /** How many of them are retrying. */
+  retrying: number;
   sources: { source: string; count: number }[];
   kinds: { kind: string; count: number }[];
   causes: { causeKey: string; reason: string; errorKind: string; errorMessage: string; count: number }[];
 }
-
-type Selecting = Pick<Command, 'act' | 'selection' | 'again'>;
 
 /** Each new preview deletes those that are older than a day. */
 const EXPIRED = `expired as (
@@ -49,26 +48,27 @@ export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSign
 
 async function storePreview(client: PoolClient, command: Selecting): Promise<Preview> {
   const id = randomUUID();
-  const { sql, values } = conditionOfAction(command.act, command.selection, 2);
+  const { rows: taken, values } = takenBy(command, 2);
   const { rows } = await client.query<Omit<Preview, 'id'>>(
     `with fitting as materialized (
-       select m.source, m.kind, m.cause_key, m.died_in, count(*)::int as count, array_agg(m.message_id) as ids
-         from ${lettersOf(command)} m where ${sql} group by 1, 2, 3, 4
+       select m.source, m.kind, m.cause_key, m.died_in, count(*)::int as count, array_agg(m.message_id) as ids,
+              count(*) filter (where m.state = 'waiting') as retrying
+         from ${taken} m group by 1, 2, 3, 4
      ), ${storing('unnest(ids) from fitting', QUEUES_OF_FITTING)}
-     select coalesce(sum(count), 0)::int as count,
+     select coalesce(sum(count), 0)::int as count, coalesce(sum(retrying), 0)::int as retrying,
             coalesce((select json_agg(s order by s.source)
                         from (select source, sum(count)::int as count from fitting group by 1) s), '[]') as sources,
             coalesce((select json_agg(k order by k.kind)
                         from (select kind, sum(count)::int as count from fitting group by 1) k), '[]') as kinds,
             coalesce((select json_agg(c) from (
-              select f.cause_key as "causeKey", e.reason, e.error_kind as "errorKind", e.error_message as "errorMessage", f.count
+              select f.cause_key as "causeKey", ${REASON} as reason, m.error_kind as "errorKind", m.error_message as "errorMessage", f.count
                 from (select cause_key, sum(count)::int as count, (array_agg(ids[1]))[1] as example from fitting
                        group by 1 order by 2 desc, 1 limit 20) f
-                     join ${lettersOf(command)} e on e.message_id = f.example order by f.count desc, f.cause_key) c), '[]') as causes
+                     join ${lettersOf(command)} m on m.message_id = f.example order by f.count desc, f.cause_key) c), '[]') as causes
        from fitting`,
     [id, ...values],
   );
-  return { id, count: 0, sources: [], kinds: [], causes: [], ...rows[0] };
+  return { id, count: 0, retrying: 0, sources: [], kinds: [], causes: [], ...rows[0] };
 }
 
 /** Stores the preview of an erasure, and resolves with its ID. */
@@ -92,8 +92,8 @@ export async function findPreview(pool: Pool, scope: Scope, id: string): Promise
 
 /** Returns the IDs of up to `limit` dead letters of this kind that the command would select, oldest first. */
 export async function readSelected(pool: Pool, command: Selecting, kind: string, limit: number): Promise<string[]> {
-  const { sql, values } = conditionOfAction(command.act, command.selection, 2);
-  const text = `select m.message_id from ${lettersOf(command)} m where ${sql} and m.kind = $1 order by m.died_at limit ${limit}`;
+  const { rows, values } = takenBy(command, 2);
+  const text = `select m.message_id from ${rows} m where m.kind = $1 order by ${TURN} limit ${limit}`;
   return (await rowsOf<{ message_id: string }>(pool, text, [kind, ...values])).map(({ message_id: id }) => id);
 }
 
@@ -101,5 +101,5 @@ export async function readSelected(pool: Pool, command: Selecting, kind: string,
 export async function countLeftOut(pool: Pool, { act, selection, again }: Selecting): Promise<number> {
   if (again || !leavesOutUnknownFates(act, selection)) return 0;
   const unknown = narrowed({ ...selection, counted: undefined }, { fate: 'unknown' });
-  return countUnknownAmong(pool, conditionOfAction(act, unknown, 1));
+  return countUnknownAmong(pool, conditionOfAction({ act, selection: unknown }, 1));
 }

@@ -6,11 +6,22 @@ import { withoutUndefined } from '../../../runtime/options.ts';
 import { type Fate, fateOf } from './fates.ts';
 import type { Scope } from './scope.ts';
 
-export type LetterState = 'dead' | 'discarded';
+/** Only another program's letter can be `retrying`: it waits for an automatic retry, or for the outcome of one. */
+export type LetterState = 'dead' | 'retrying' | 'discarded';
+export type SelectedStates = LetterState | 'dead_or_retrying' | 'any';
+
+/** SQL condition on `messages m`. It can use the index `letters_retrying`. */
+export const IS_RETRYING_LETTER = `m.died_in is not null and m.state = 'waiting' and m.operation is null`;
+
+// These are SQL for a selected row of `messages m`. A retrying letter counts at its first death, so that it keeps its place in a list.
+export const STATE = `case m.state when 'waiting' then 'retrying' else m.state end`;
+export const DIED_AT = 'coalesce(m.died_at, m.first_seen_at)';
+export const REASON = `coalesce(m.reason, 'attempts_exhausted')`;
 
 /** A dead letter must match every field that is set. Each operation stores its filter as it is. */
 export interface DeadLetterFilter {
-  state?: LetterState;
+  /** Default: dead and discarded letters. Those that are named by their IDs can also be retrying. */
+  state?: SelectedStates;
   source?: string;
   /** The name of a kind, followed by its aliases. */
   kinds?: readonly string[];
@@ -94,8 +105,34 @@ export function askedFilter({
 export const hasTitle = (words: string): string =>
   `array_to_tsvector(ingestion.words_of(m.title)) @@ ingestion.words_query(${words})`;
 
-const CONDITIONS: Record<keyof DeadLetterFilter, (value: string, filter: DeadLetterFilter) => string> = {
-  state: (value) => `m.state = ${value}`,
+/** The letters of some states, which have their own indexes. `time` is the column by which those are sorted. */
+interface Part {
+  sql: string;
+  time: string;
+  reason: string;
+}
+
+const ENDED: Part = { sql: 'm.died_at is not null', time: 'm.died_at', reason: 'm.reason' };
+const DEAD: Part = { ...ENDED, sql: `${ENDED.sql} and m.state = 'dead'` };
+const RETRYING: Part = { sql: IS_RETRYING_LETTER, time: 'm.first_seen_at', reason: `'attempts_exhausted'` };
+const PARTS: Record<SelectedStates, Part[]> = {
+  dead: [DEAD],
+  discarded: [{ ...ENDED, sql: `${ENDED.sql} and m.state = 'discarded'` }],
+  retrying: [RETRYING],
+  dead_or_retrying: [DEAD, RETRYING],
+  any: [ENDED, RETRYING],
+};
+
+function partsOf({ filter, messageIds }: Selection): Part[] {
+  const state = filter?.state ?? (messageIds && 'any');
+  return state ? PARTS[state] : [ENDED];
+}
+
+export const mayHaveRetrying = (selection: Selection): boolean => partsOf(selection).includes(RETRYING);
+
+type Field = Exclude<keyof DeadLetterFilter, 'state'>;
+
+const CONDITIONS: Record<Field, (value: string, filter: DeadLetterFilter, part: Part) => string> = {
   source: (value) => `m.source = ${value}`,
   // Use plain equality for a single kind. With `any`, the index scan would not return rows in `died_at` order.
   kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
@@ -103,11 +140,11 @@ const CONDITIONS: Record<keyof DeadLetterFilter, (value: string, filter: DeadLet
   queue: (value) => `m.died_in = ${value}`,
   queues: (value) => `m.died_in = any (${value}::text[])`,
   fate: (value) => `exists (${fateOf('')} and s.state = ${value})`,
-  reason: (value) => `m.reason = ${value}`,
+  reason: (value, _, { reason }) => `${reason} = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
   product: hasTitle,
-  died_from: (value) => `m.died_at >= ${value}::timestamptz`,
-  died_before: (value) => `m.died_at < ${value}::timestamptz`,
+  died_from: (value, _, { time }) => `${time} >= ${value}::timestamptz`,
+  died_before: (value, _, { time }) => `${time} < ${value}::timestamptz`,
 };
 
 const COUNTS = {
@@ -116,15 +153,18 @@ const COUNTS = {
 };
 
 /** The letters of a list up to this length are looked up by their IDs. For a longer one, each batch would look up and sort all of them. */
-const SHORT_LIST = 1_000;
+export const SHORT_LIST = 1_000;
 
 /** Uses subqueries, because with a join, each batch of an operation would scan the index from its start. */
-function wasCounted({ by, listed, includesChanged }: Counted, id: string): string[] {
+function wasCounted({ by, listed, includesChanged }: Counted, id: string, hasRetrying: boolean): string[] {
   const { table, time } = COUNTS[by];
   const read = (value: string) => `(select ${value} from ${table} where id = ${id})`;
   // `died_at` is not enough. Another program's letter can die long before we read it, and one that is restored or not sent keeps its time.
-  const checks = [`m.first_seen_at <= ${read(time)}`, ...(includesChanged ? [] : [`m.changed_at <= ${read(time)}`])];
-  const indexed = [`m.died_at <= ${read(time)}`];
+  const checks = [`m.first_seen_at <= ${read(time)}`];
+  // A retrying letter may have failed again since. That is no change, as long as no operator has acted on it.
+  const isUntouched = hasRetrying ? 'm.died_in is not null and m.operation is null' : 'false';
+  if (!includesChanged) checks.push(`(m.changed_at <= ${read(time)} or ${isUntouched})`);
+  const indexed = hasRetrying ? [] : [`m.died_at <= ${read(time)}`];
   if (listed !== undefined && listed <= SHORT_LIST) indexed.push(`m.message_id in ${read('unnest(message_ids)')}`);
   else if (listed !== undefined) {
     // `width_bucket` is a binary search. The concatenation loads the array once, instead of once for each letter.
@@ -144,8 +184,8 @@ function isInScope(queues: string, counted: Counted | undefined): string {
 export interface LetterCondition {
   sql: string;
   values: unknown[];
-  /** The same condition without the title search. Undefined if there is no title search. */
-  withoutWords: string | undefined;
+  /** `sql` holds if one of these does. `withoutWords` is a part without its title search, if it has one. */
+  parts: { sql: string; time: string; withoutWords: string | undefined }[];
 }
 
 /** Returns a condition on `messages m` with its parameter values. Parameter numbers start at `first`. `others` are further conditions. */
@@ -153,18 +193,21 @@ export function conditionOf(selection: Selection, first: number, others: readonl
   const { scope, filter = {}, counted } = selection;
   const values: unknown[] = [];
   const bind = (value: unknown) => `$${first + values.push(value) - 1}`;
-  const fields = (Object.keys(CONDITIONS) as (keyof DeadLetterFilter)[]).filter(
-    (field) => (filter[field] ?? null) !== null,
-  );
+  const fields = (Object.keys(CONDITIONS) as Field[]).filter((field) => (filter[field] ?? null) !== null);
+  const bound = fields.map((field) => ({ field, value: bind(filter[field]) }));
   const ids = idsOf(selection);
-  const conditions = [
-    ...fields.map((field) => CONDITIONS[field](bind(filter[field]), filter)),
+  const common = [
     ...(ids ? [`m.message_id = any (${bind(ids)}::uuid[])`] : []),
     ...(scope ? [isInScope(bind(scope), counted)] : []),
     ...others,
-    ...(counted ? wasCounted(counted, bind(counted.id)) : []),
+    ...(counted ? wasCounted(counted, bind(counted.id), mayHaveRetrying(selection)) : []),
   ];
-  const all = (some: string[]) => ['m.died_at is not null', ...some].join(' and ');
   const words = fields.indexOf('product');
-  return { sql: all(conditions), values, withoutWords: words < 0 ? undefined : all(conditions.toSpliced(words, 1)) };
+  const parts = partsOf(selection).map((part) => {
+    const conditions = [...bound.map(({ field, value }) => CONDITIONS[field](value, filter, part)), ...common];
+    const all = (some: string[]) => [part.sql, ...some].join(' and ');
+    const withoutWords = words < 0 ? undefined : all(conditions.toSpliced(words, 1));
+    return { sql: all(conditions), time: part.time, withoutWords };
+  });
+  return { sql: `(${parts.map(({ sql }) => sql).join(' or ')})`, values, parts };
 }

@@ -24,6 +24,8 @@ export const DEATH: Columns<LetterDeath> = {
     ({ error, retry }: LetterDeath) => (retry ? { error } : { reason: 'attempts_exhausted' as const, error }),
     ERROR,
   ),
+  // Unlike a job, a letter has its cause while it is being retried, so that operators can select it.
+  cause_key: ['uuid', ({ error }) => causeKey('attempts_exhausted', error.kind, error.message)],
   ...DIED,
   title: ['text', ({ title }) => title],
   died_at: ['timestamptz', ({ diedAt }) => diedAt?.getTime()],
@@ -98,6 +100,15 @@ export const returnToDesk: Transition<Identified & { cycle: number; error: Failu
   notifies: false,
 };
 
+/** Makes a retrying letter a dead one. It keeps the time and the cause by which an operator has selected it. The caller must end its send. */
+export const endRetries: Transition = {
+  from: ['waiting'],
+  to: 'dead',
+  where: 'm.died_in is not null and m.operation is null',
+  set: { reason: `'attempts_exhausted'`, died_at: 'm.first_seen_at' },
+  notifies: false,
+};
+
 /** Discards a rejection that a later attempt has followed, unless an operator has acted on it. Retention does not count that as a decision. */
 export const discardCopy: Transition = {
   from: ['dead'],
@@ -141,7 +152,6 @@ export const takeBack: Transition<Retaken> = {
     ...copied(ERROR),
     state: `coalesce(${unlessRetrying(`'dead'`)}, 'waiting')`,
     reason: unlessRetrying('i.reason'),
-    cause_key: unlessRetrying('i.cause_key'),
     died_at: unlessRetrying('m.died_at'),
     not_retried: 'coalesce(i.not_retried, m.not_retried)',
     due_at: 'i.retry_at',

@@ -6,18 +6,20 @@ import { regroupCauses } from './0110_causes.ts';
 import { listSavedSteps } from './0111_saved_steps.ts';
 import { referToAwaited } from './0112_awaited_results.ts';
 import { moveLetters } from './0116_letters.ts';
+import { addCausesOfRetries } from './0127_retry_causes.ts';
 
 const SCHEMA = 'ingestion';
 
 /** The upgrade to the current format ends with this migration. */
-export const LAST_REWRITE = '0116_letters';
+export const LAST_REWRITE = '0127_retry_causes';
 
 /** A rewrite that works in batches resolves with its progress until it is complete. */
 const REWRITES: Record<string, (client: pg.ClientBase) => Promise<unknown>> = {
   '0110_causes': regroupCauses,
   '0111_saved_steps': listSavedSteps,
   '0112_awaited_results': referToAwaited,
-  [LAST_REWRITE]: moveLetters,
+  '0116_letters': moveLetters,
+  [LAST_REWRITE]: addCausesOfRetries,
 };
 
 /** Returns a step for each of them that is not in `run`. */
