@@ -235,6 +235,8 @@ function compiled(policy: Policy): RegExp | undefined {
   return patterns.get(policy);
 }
 
+export const canEvaluate = (policy: Policy): boolean => compiled(policy) !== undefined;
+
 /** Converts a policy's pattern from Perl syntax. Returns undefined if it uses a feature that JavaScript lacks. */
 function patternOf({ pattern }: Policy): RegExp | undefined {
   const source = pattern

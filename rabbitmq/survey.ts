@@ -4,6 +4,7 @@ import { shareReading } from '../runtime/abort.ts';
 import { isOlderVersion } from '../runtime/versions.ts';
 import { ignoreManagementError, type Management, ManagementError } from './management.ts';
 import { policiesFor, type Policy, readPolicies, settingsOf } from './policies.ts';
+import { isSampleQueue } from './sample-queue.ts';
 
 export interface Survey {
   /** When the first request began, according to `performance.now()`. */
@@ -33,6 +34,8 @@ export interface Binding {
 export interface SurveyedExchange {
   name: string;
   type: string;
+  /** The type by which a delayed exchange routes. */
+  delayedType?: string | undefined;
   isInternal: boolean;
   alternate?: string | undefined;
   /** The bindings whose source it is. */
@@ -65,6 +68,8 @@ export interface SurveyedQueue {
   bindings: Binding[];
   /** The tags of its consumers, or `HIDDEN_CONSUMER`. This and `statistics` lag by up to `STATISTICS_LAG`, and are undefined if the broker collects none. */
   consumers?: string[] | undefined;
+  /** The names of its consumers' connections. Undefined unless the broker names that of each consumer. */
+  connections?: string[] | undefined;
   statistics?: Statistics | undefined;
   /** Whether a service consumes it over AMQP 1.0 or MQTT. Undefined if we see no consumer that would tell. */
   usesOtherProtocol?: boolean | undefined;
@@ -119,6 +124,7 @@ const QUEUE_COLUMNS = [
   ...['consumers', 'node', 'members'],
   ...STATISTICS_COLUMNS,
 ];
+const CONSUMER_COLUMNS = ['consumer_tag', 'queue.name', 'channel_details.number', 'channel_details.connection_name'];
 
 type Fields = Record<string, unknown>;
 
@@ -146,7 +152,7 @@ export async function takeSurvey({ get, vhost }: Management): Promise<Survey> {
     listPages(`/exchanges/${vhost}?disable_stats=true`),
     list(`/bindings/${vhost}`),
     // The API refuses this request if it collects no statistics.
-    list(`/consumers/${vhost}?columns=consumer_tag,queue.name,channel_details.number`).catch(ignoreManagementError),
+    list(`/consumers/${vhost}?columns=${CONSUMER_COLUMNS.join(',')}`).catch(ignoreManagementError),
     get('/whoami').catch(ignoreManagementError),
   ]);
   // Older versions separate the tags with commas, as `String` does.
@@ -175,9 +181,11 @@ interface Listings extends Record<'queues' | 'exchanges' | 'bindings', readonly 
   hasRates?: boolean;
 }
 
+/** Leaves out the temporary queues of our samples, so that no plan, hazard or route depends on whether one is being taken. */
 export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
   const byName = <T extends { name: string }>(all: T[]) => new Map(all.map((one) => [one.name, one]));
-  const queues = byName(listings.queues.map((listed) => queueOf(listed, listings)));
+  const lasting = listings.queues.filter(({ name }) => !isSampleQueue(String(name)));
+  const queues = byName(lasting.map((listed) => queueOf(listed, listings)));
   const exchanges = byName(listings.exchanges.flatMap((listed) => (listed.name ? exchangeOf(listed, listings) : [])));
   for (const listed of listings.bindings) {
     const binding: Binding = {
@@ -187,7 +195,7 @@ export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
       key: String(listed.routing_key),
       arguments: fieldsOf(listed.arguments),
     };
-    if (binding.source === '') continue;
+    if (binding.source === '' || (binding.isToQueue && isSampleQueue(binding.destination))) continue;
     exchanges.get(binding.source)?.bindings.push(binding);
     if (binding.isToQueue) queues.get(binding.destination)?.bindings.push(binding);
   }
@@ -195,6 +203,9 @@ export function surveyOf(listings: Listings): Omit<Survey, 'takenAt'> {
     const queue = queues.get(String(fieldsOf(consumer.queue).name));
     if (!queue) continue;
     queue.consumers?.push(String(consumer.consumer_tag));
+    const connection = textOf(fieldsOf(consumer.channel_details).connection_name);
+    if (connection === undefined) queue.connections = undefined;
+    else queue.connections?.push(connection);
     queue.usesOtherProtocol = queue.usesOtherProtocol === true || isAmqp10(consumer);
   }
   for (const { name, consumers: count } of listings.seesAllConsumers ? [] : listings.queues) {
@@ -227,10 +238,13 @@ function exchangeOf(listed: Fields, { policies }: Listings): SurveyedExchange {
     'alternate-exchange',
   )?.value;
   const alternate = textOf(fieldsOf(listed.arguments)['alternate-exchange'] ?? byPolicy);
-  return { name, type: String(listed.type), isInternal: listed.internal === true, alternate, bindings: [] };
+  const type = String(listed.type);
+  const delayedType = type === 'x-delayed-message' ? textOf(fieldsOf(listed.arguments)['x-delayed-type']) : undefined;
+  return { name, type, delayedType, isInternal: listed.internal === true, alternate, bindings: [] };
 }
 
-function queueOf(listed: Fields, { major, version = String(major), policies, consumers }: Listings): SurveyedQueue {
+function queueOf(listed: Fields, listings: Listings): SurveyedQueue {
+  const { major, version = String(major), policies, consumers, seesAllConsumers } = listings;
   const [name, type] = [String(listed.name), String(listed.type)];
   const applying = policiesFor(type, name, policies, [listed.policy, listed.operator_policy], version);
   const settings = settingsOf(applying);
@@ -270,6 +284,7 @@ function queueOf(listed: Fields, { major, version = String(major), policies, con
     policy: applying.find(({ isOperator }) => !isOperator),
     bindings: [],
     consumers: consumers && [],
+    connections: consumers && seesAllConsumers ? [] : undefined,
     statistics: consumers && statisticsOf(listed),
     usesOtherProtocol: MQTT_QUEUE.test(name) || undefined,
   };

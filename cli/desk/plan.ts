@@ -67,7 +67,10 @@ function describePermissions({
   dead_letter_queues: found,
   error_queues: errorQueues,
 }: PlanOfHost): string[] {
-  const lines = Object.entries(permissions).map(([name, value]) => `  ${name.padEnd(9)}  ${plain(value)}`);
+  const { read_to_sample: toSample, ...least } = permissions;
+  const lineOf = ([name, value]: [string, string]) => `  ${name.padEnd(9)}  ${plain(value)}`;
+  const forSample = ['  To allow "dead-letters explain --sample", which reads live messages, use instead:', lineOf(['read', toSample])];
+  const lines = [...Object.entries(least).map(lineOf), ...(toSample === least.read ? [] : forSample)];
   return section(
     'THE LEAST PERMISSIONS THAT A DESK NEEDS FOR THESE QUEUES',
     found.length + errorQueues.length > 0 ? lines : [],

@@ -1,7 +1,8 @@
-// Deaths and retries change some headers of a letter. Those differ between dead and recovered letters, but explain nothing.
+// Deaths and retries change some headers of a letter. Those differ from recovered letters and live messages, but explain nothing.
 import { rowsOf } from '../../db/pool.ts';
 import { type Fields, isOfBody, isWithin } from '../../messages/fields/fields.ts';
 import { changedFieldsOf } from '../fields/body.ts';
+import { deadLetteringOf } from '../read/death.ts';
 import type { SearchContext } from '../search/current.ts';
 import { LETTER_COLUMNS, letterOfRow, type LetterRow } from '../store/letters.ts';
 import type { SampledLetter } from './samples.ts';
@@ -33,16 +34,58 @@ function examplesOf(sample: Sample): Map<string, string> {
   return new Map(examples.map(({ messageId, kind }) => [messageId, kind]));
 }
 
-/** Removes a field from all letters of the sample if a death or a retry has changed it in one of them. */
-export async function dropChangedFields({ pool, kinds }: SearchContext, sample: Sample): Promise<void> {
+/** What the deaths and retries of some letters have done to them. */
+export interface Changes {
+  /** The fields that they have changed in at least one letter. */
+  fields: string[];
+  /** Whether a letter does not say how it had reached its queue. Its key and exchange are then those of its way to the dead-letter queue. */
+  lacksRoute: boolean;
+  /** Whether a service has published a letter to the dead-letter queue itself. It may have changed any header or property. */
+  hasParked: boolean;
+  /** Whether a letter has expired. It has then lost its property `expiration`. */
+  hasExpired: boolean;
+}
+
+export async function readChanges({ pool, kinds }: SearchContext, sample: Sample): Promise<Changes> {
   const examples = examplesOf(sample);
-  const changed = new Set<string>();
-  for (const row of await rowsOf<LetterRow>(pool, READ, [[...examples.keys()]])) {
-    const errorHeader = kinds.get(examples.get(row.message_id) ?? '')?.sendsBack?.errorHeader;
-    for (const name of changedFieldsOf(letterOfRow(row), errorHeader)) changed.add(name);
-  }
+  const letters = (await rowsOf<LetterRow>(pool, READ, [[...examples.keys()]])).map((row) => letterOfRow(row));
+  const fields = letters.flatMap((letter) =>
+    changedFieldsOf(letter, kinds.get(examples.get(letter.messageId) ?? '')?.sendsBack?.errorHeader),
+  );
+  return {
+    fields: [...new Set(fields)],
+    lacksRoute: letters.some(({ death }) => death.routingKey === undefined || death.exchange === undefined),
+    hasParked: letters.some(({ headers, death }) => deadLetteringOf(headers, death.queue ?? '') === undefined),
+    hasExpired: letters.some(({ death }) => death.basis === 'expiry'),
+  };
+}
+
+function namesIn(all: readonly Fields[]): string[] {
   const names = new Set<string>();
-  for (const { fields } of sample) for (const name of fields.values.keys()) names.add(name);
-  for (const name of names)
-    if ([...changed].some((one) => isWithin(name, one))) for (const { fields } of sample) fields.values.delete(name);
+  for (const { values } of all) for (const name of values.keys()) names.add(name);
+  return [...names];
+}
+
+/** Removes these fields, and those within them. */
+export function dropFields(all: readonly Fields[], dropped: readonly string[]): void {
+  for (const name of namesIn(all))
+    if (dropped.some((one) => isWithin(name, one))) for (const { values } of all) values.delete(name);
+}
+
+/** Whether a letter and a live message agree on a field, which includes that both lack it. */
+function haveValueInCommon(name: string, letters: readonly Fields[], live: readonly Fields[]): boolean {
+  const textOf = ({ values }: Fields) => JSON.stringify(values.get(name)?.map(String) ?? null);
+  const ofLive = new Set(live.map(textOf));
+  return letters.some((one) => ofLive.has(textOf(one)));
+}
+
+/** Lists the further fields in which letters differ from live messages only because they have died. */
+export function changedSinceArrival(changes: Changes, letters: readonly Fields[], live: readonly Fields[]): string[] {
+  const mayBeRewritten = changes.hasParked ? namesIn([...letters, ...live]).filter((name) => !isOfBody(name)) : [];
+  return [
+    'header.CC',
+    ...(changes.lacksRoute ? ['key', 'exchange'] : []),
+    ...(changes.hasExpired ? ['expiration'] : []),
+    ...mayBeRewritten.filter((name) => !haveValueInCommon(name, letters, live)),
+  ];
 }

@@ -21,6 +21,8 @@ export interface SampledLetter extends Named {
   queue: string | null;
   /** When we read its first death, in epoch milliseconds. The fraction keeps the order of its dead-letter queue. */
   failedAt: number;
+  /** The earliest time at which we know it to have failed. It is before `failedAt` if the letter has waited in its dead-letter queue. */
+  beganAt: number;
   /** Set for a job with a small body. */
   body: Buffer | null;
 }
@@ -30,7 +32,8 @@ const RANDOM = 'uuid_hash(message_id)';
 
 /** A letter of unknown fate is neither dead nor recovered for certain, so it would blur a comparison. */
 const sampledOf = (ids: string, condition = `not ${HAS_UNKNOWN_FATE}`) => `
-  select message_id as "messageId", m.kind, m.died_in as queue, ${epochOf('m.first_seen_at')} as "failedAt", ${SMALL_BODY} as body
+  select message_id as "messageId", m.kind, m.died_in as queue, ${epochOf('m.first_seen_at')} as "failedAt",
+         ${epochOf('least(m.first_seen_at, m.died_at)')} as "beganAt", ${SMALL_BODY} as body
     from (${ids}) i join ingestion.messages m using (message_id) left join ingestion.message_bodies b using (message_id)
    where ${condition} order by ${RANDOM}`;
 
@@ -71,6 +74,28 @@ export function sampleRecovered(
          and first_seen_at between ${timeOf('$3')} and ${timeOf('$4')} order by ${RANDOM} offset 0) r
      where exists (select from ingestion.letters where message_id = r.message_id and body is not null offset 0) limit $5`;
   return rowsOf(pool, sampledOf(ids), [kinds, queues, from, until, limit]);
+}
+
+/** To find the earlier letters of a queue that were sent back, we look at this many of the latest of their kind. */
+const LATEST_STORED = 20_000;
+
+/** Reads the latest letters of a queue that first failed before a time, in epoch milliseconds. They may be in any final state. */
+export function sampleEarlier(
+  pool: Pool,
+  { kind, queue, before }: { kind: string; queue: string; before: number },
+  limit: number,
+): Promise<SampledLetter[]> {
+  const isEarlier = `died_in = $2 and first_seen_at < ${timeOf('$3')}`;
+  const ids = `
+    (select message_id from ingestion.messages where ${isEarlier} and kind = $1 and died_at < ${timeOf('$3')} and state <> 'stored'
+      order by died_at desc limit $4)
+    union all
+    (select message_id from (
+       select message_id, died_in, first_seen_at from ingestion.messages
+        where kind collate "C" = $1 and ingestion.phase_of(state, reason, error_kind, attempt) collate "C" = 'stored'
+        order by coalesce(due_at, changed_at) desc limit ${LATEST_STORED}) latest
+      where ${isEarlier} limit $4)`;
+  return rowsOf(pool, sampledOf(ids), [kind, queue, before, limit]);
 }
 
 const ANY_LETTERS = `

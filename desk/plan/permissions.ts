@@ -1,5 +1,6 @@
 // Works out the least permissions with which a desk can take the queues of a plan, retry their letters, and give them back.
 import { isServed } from '../../rabbitmq/hazards/hazard.ts';
+import { liveBindingsOf, whyNotBound } from '../../rabbitmq/hazards/sampling.ts';
 import { MARKER } from '../../rabbitmq/markers.ts';
 import { REDRIVE_LABEL, siblingsOf } from '../../rabbitmq/redrive-exchange.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
@@ -8,8 +9,8 @@ import { isErrorQueue } from './error-queues.ts';
 import type { Plan } from './plan.ts';
 import { escapePattern, LONGEST_PATTERN } from './policies.ts';
 
-/** The three patterns of `rabbitmqctl set_permissions`, and the user's tag. */
-export type Permissions = Record<'tag' | 'configure' | 'write' | 'read', string>;
+/** The three patterns of `rabbitmqctl set_permissions`, and the user's tag. `read_to_sample` replaces `read` to allow samples of live traffic. */
+export type Permissions = Record<'tag' | 'configure' | 'write' | 'read' | 'read_to_sample', string>;
 
 /** Lists the exchanges through which messages reach a queue. A letter returns through the one that it was published to. */
 function exchangesBefore(survey: Survey, queue: string): Set<string> {
@@ -40,6 +41,10 @@ export function permissionsFor(
   const exchanges = services.flatMap((queue) =>
     [...exchangesBefore(survey, queue)].flatMap((name) => [name, ...siblingsOf(survey, name, queue)]),
   );
+  const sampled = services.flatMap((name) => {
+    const queue = survey.queues.get(name);
+    return queue && whyNotBound(survey, name) === undefined ? liveBindingsOf(queue).map(({ source }) => source) : [];
+  });
   function patternOf(names: readonly string[]): string {
     const listed = [...new Set(names)].filter((name) => !name.includes(REDRIVE_LABEL)).sort();
     const own = `^${escapePattern(`${prefix}${MARKER}.`)}|${REDRIVE_LABEL}`;
@@ -51,5 +56,6 @@ export function permissionsFor(
     configure: patternOf(COUNTS_NEED_CONFIGURE.includes(version) ? [...taken, ...services] : []),
     write: patternOf(['amq.default', ...services, ...exchanges]),
     read: patternOf(taken),
+    read_to_sample: patternOf([...taken, ...sampled]),
   };
 }

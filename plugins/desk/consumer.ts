@@ -1,6 +1,7 @@
 // Runs the desk in a consumer that has a kind of dead letters.
 import { once } from 'node:events';
 import type { ConsumerPart } from '../../consumer/plugin.ts';
+import { deploysTask } from '../../desk/deploys/task.ts';
 import { readDeadLetterQueues } from '../../desk/read/readers.ts';
 import { senderTask } from '../../desk/send/sender.ts';
 import { stoppedRetriesTask } from '../../desk/send/stopped.ts';
@@ -19,6 +20,7 @@ export const runDesk: ConsumerPart = async (context) => {
     stoppedRetriesTask(context),
     orphansTask(context),
     fieldsTask(context),
+    deploysTask(context),
     expiryTask(context.pool, context.kinds, context.isConsuming),
   );
   try {

@@ -86,8 +86,12 @@ export const QueueDeaths = named('QueueDeaths', {
     Type.Object({
       from: Time('When the bar begins'),
       dead: Type.Integer({ description: 'Letters that are still dead, by their last death.' }),
+      retrying: Type.Integer({ description: 'Letters that are being retried, by their first death.' }),
       recovered: Type.Integer({ description: 'Letters whose automatic retry has succeeded, by their first death.' }),
     }),
-    { description: 'From before the oldest dead letter until now, or the last day if none is dead.' },
+    { description: 'From before the oldest dead or retrying letter until now, or the last day if there is none.' },
   ),
+  deploys: Type.Array(Time('When the first new consumer connected'), {
+    description: "The times within the bars at which all of the queue's consumers were replaced.",
+  }),
 });

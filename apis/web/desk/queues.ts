@@ -59,8 +59,9 @@ export function registerQueues(
   app.get('/v0/queue/deaths', { ...options, schema: deathsSchema }, async (request) => {
     const { name } = request.query;
     if (!(await guard.accessOf(request)).has(name)) throw unknownQueue(name);
-    const { seconds, bars } = await onDestination(() => readDeaths(pool, names(), name));
-    return { seconds, bars: bars.map((bar) => ({ ...bar, from: new Date(bar.from).toISOString() })) };
+    const { seconds, bars, deploys } = await onDestination(() => readDeaths(pool, names(), name));
+    const isoOf = (time: number) => new Date(time).toISOString();
+    return { seconds, bars: bars.map((bar) => ({ ...bar, from: isoOf(bar.from) })), deploys: deploys.map(isoOf) };
   });
 
   app.get('/v0/queue', { ...options, schema: detailsSchema }, async (request) => {

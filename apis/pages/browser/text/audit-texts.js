@@ -23,6 +23,7 @@ export const auditTexts = {
   'audit.action.pause_retries': ['Retries paused', 'Novas tentativas pausadas'],
   'audit.action.stop_retries': ['Retries stopped', 'Novas tentativas interrompidas'],
   'audit.action.resume_retries': ['Retries resumed', 'Novas tentativas retomadas'],
+  'audit.action.sample': ['Live traffic sampled', 'Amostra do tráfego'],
   'audit.action.cancel': ['Cancel', 'Cancelamento'],
   'audit.action.cancel_message': ['Message canceled', 'Mensagem cancelada'],
   'audit.action.erase': ['Erasure', 'Apagamento'],
