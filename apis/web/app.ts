@@ -114,7 +114,6 @@ export async function createApp(
     parts.flatMap(({ totals }) => totals ?? []),
   );
   registerDeadLetters(app, desk);
-  registerExplanation(app, desk);
   registerCommands(app, desk);
   registerOperations(app, desk);
   registerErasures(app, desk);
@@ -132,6 +131,7 @@ export async function createApp(
   exportQueues(desk);
   registerBalance(app, desk, health.readBalance, listQueues);
   registerQueues(app, desk, readView);
+  registerExplanation(app, desk, readView);
   registerRetries(app, desk, readView);
   const listings = parts.flatMap(({ sourceListing }) => sourceListing ?? []);
   registerUnaccounted(app, desk, listings);

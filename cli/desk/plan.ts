@@ -69,7 +69,10 @@ function describePermissions({
 }: PlanOfHost): string[] {
   const { read_to_sample: toSample, ...least } = permissions;
   const lineOf = ([name, value]: [string, string]) => `  ${name.padEnd(9)}  ${plain(value)}`;
-  const forSample = ['  To allow "dead-letters explain --sample", which reads live messages, use instead:', lineOf(['read', toSample])];
+  const forSample = [
+    '  To allow "dead-letters explain --sample", which reads live messages, use instead:',
+    lineOf(['read', toSample]),
+  ];
   const lines = [...Object.entries(least).map(lineOf), ...(toSample === least.read ? [] : forSample)];
   return section(
     'THE LEAST PERMISSIONS THAT A DESK NEEDS FOR THESE QUEUES',

@@ -199,8 +199,9 @@ async function readOnsets(
 
 export async function explainLetters(
   selection: Selection,
-  { isExact, live }: { isExact: boolean; live?: readonly Fields[] | undefined },
+  isExact: boolean,
   context: Context,
+  live?: readonly Fields[],
 ): Promise<Explanation> {
   const { pool } = context;
   const current = await readCurrentFields(context);

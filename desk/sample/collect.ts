@@ -11,18 +11,7 @@ import { messageOf, withMessageInside } from '../frameworks/message.ts';
 import type { StoredLetter } from '../letter.ts';
 import { hashesOf, LETTER_HEADER } from '../read/identity.ts';
 import { UNRECORDED } from '../store/origins.ts';
-
-/**
- * A sample ends at the first of these limits. `values` and `storedBytes` bound the memory of its fields. `deliveries` and `receivedBytes`
- * also count our own retries, which it skips.
- */
-export const SAMPLE_LIMITS = {
-  messages: 5_000,
-  values: 250_000,
-  storedBytes: 16 * 1024 * 1024,
-  deliveries: 50_000,
-  receivedBytes: 256 * 1024 * 1024,
-};
+import { SAMPLE_LIMITS } from './limits.ts';
 
 /** Describes a message as the letter that it would be if it died in this queue. */
 function letterOf(delivery: Message, queue: string): StoredLetter {

@@ -14,7 +14,7 @@ import { rabbitmqSettings } from '../../runtime/settings.ts';
 export interface Origin {
   kind: string;
   queue: string | null;
-  source: string;
+  source?: string;
 }
 
 export interface ServiceQueue {

@@ -45,7 +45,10 @@ export async function readDeaths(
     (select min(died_at) from ingestion.messages where ${IS_DEAD}),
     (select min(first_seen_at) from ingestion.messages where ${IS_RETRYING} and died_in = $2))`;
   const ofRange = `select ${epochOf('now()')} as now, ${epochOf(`coalesce(${oldest}, now() - interval '1 day')`)} as first`;
-  const [{ now, first } = { now: 0, first: 0 }] = await rowsOf<Record<'now' | 'first', number>>(pool, ofRange, [kinds, queue]);
+  const [{ now, first } = { now: 0, first: 0 }] = await rowsOf<Record<'now' | 'first', number>>(pool, ofRange, [
+    kinds,
+    queue,
+  ]);
   const deploys = await readDeploys(pool, queue);
   const lead = deploys.findLast((at) => at <= first && first - at <= JUST_AFTER.latest) ?? first;
   const needed = (now - lead) / 1_000 / (MAX_BARS - 5);
@@ -63,7 +66,12 @@ export async function readDeaths(
       where ${IS_RECOVERED} and died_in = $2 and coalesce(due_at, changed_at) >= ${timeOf('$3')} group by 2`,
     [kinds, queue, start, width],
   );
-  const bars = Array.from({ length: MAX_BARS }, (_, n): Bar => ({ from: start + n * width, dead: 0, retrying: 0, recovered: 0 }));
+  const bars = Array.from({ length: MAX_BARS }, (_, n): Bar => ({
+    from: start + n * width,
+    dead: 0,
+    retrying: 0,
+    recovered: 0,
+  }));
   for (const { series, bar, letters } of counts) if (bars[bar]) bars[bar][series] = letters;
   return { seconds, bars, deploys: deploys.filter((at) => at >= start) };
 }

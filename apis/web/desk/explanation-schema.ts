@@ -1,6 +1,6 @@
 import Type, { type Static } from 'typebox';
 import { SAMPLE } from '../../../desk/explain/letters.ts';
-import { SAMPLE_LIMITS } from '../../../desk/sample/collect.ts';
+import { SAMPLE_LIMITS } from '../../../desk/sample/limits.ts';
 import { SAMPLE_ENDS } from '../../../desk/sample/take.ts';
 import { named, nullable, Time } from '../schemas.ts';
 
@@ -9,13 +9,18 @@ export const number = (count: number): string => count.toLocaleString('en-US');
 const Basis = (description: string) => Type.Enum(['recovered', 'sample', 'earlier', 'bindings'], { description });
 
 const afterDeploy = (what: string) =>
-  nullable(Time(`When the queue's consumers were replaced, just before ${what} began`), 'Null if we know of no such deploy.');
+  nullable(
+    Time(`When the queue's consumers were replaced, just before ${what} began`),
+    'Null if we know of no such deploy.',
+  );
 
 const Group = named('ExplainedGroup', {
   where: Type.Array(Type.String(), { description: 'The values of `where` that select the group.' }),
   letters: Type.Integer({ description: 'How many of the letters they select. A letter can be in several groups.' }),
   recovered: Type.Integer({ description: 'How many of the compared letters from the same period they would select.' }),
-  sampled: Type.Integer({ description: 'How many messages of the sample they select, including those that go on to fail.' }),
+  sampled: Type.Integer({
+    description: 'How many messages of the sample they select, including those that go on to fail.',
+  }),
   basis: nullable(Basis('The evidence for the group.'), 'Null for a frequent value, which has none.'),
   after_deploy: afterDeploy('the group'),
 });
@@ -69,4 +74,3 @@ export const Explanation = named('Explanation', {
   estimated: Type.Boolean({ description: 'True if the counts, except `letters`, are estimates from a sample.' }),
 });
 export type Explanation = Static<typeof Explanation>;
-

@@ -3,6 +3,7 @@ import pLimit from 'p-limit';
 import Type, { type Static } from 'typebox';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import { type CountedGroup, explainLetters, MAX_COUNTED, SAMPLE } from '../../../desk/explain/letters.ts';
+import { SAMPLE_SECONDS } from '../../../desk/sample/limits.ts';
 import type { LiveSample } from '../../../desk/sample/take.ts';
 import { writeWhere } from '../../../messages/fields/where.ts';
 import { errorAnswers, invalidRequest } from '../../http/errors.ts';
@@ -15,7 +16,8 @@ import { strict } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { Explanation, number } from './explanation-schema.ts';
 import { QueueName } from './queue-choice.ts';
-import { createSampler, LONGEST_SAMPLE } from './sampler.ts';
+import type { QueueViewReader } from './queue-view.ts';
+import { createSampler } from './sampler.ts';
 
 export type { Explanation } from './explanation-schema.ts';
 
@@ -46,7 +48,11 @@ const sampleSchema = {
     'It binds a temporary queue as that queue is bound, counts the fields, and keeps no message. It responds once the sample has ended.',
   body: strict('SampleRequest', {
     queue: QueueName,
-    seconds: Type.Number({ minimum: 1, maximum: LONGEST_SAMPLE, description: 'How long to sample.' }),
+    seconds: Type.Number({
+      minimum: SAMPLE_SECONDS.least,
+      maximum: SAMPLE_SECONDS.most,
+      description: 'How long to sample.',
+    }),
     ...narrowing,
   }),
   response: {
@@ -98,10 +104,10 @@ function shown(found: Awaited<ReturnType<typeof explainLetters>>, sample: LiveSa
 }
 
 /** `GET /v0/dead-letters/explanation` and `POST /v0/dead-letters/explanation/sample`. */
-export function registerExplanation(app: HttpServer, services: Services): void {
+export function registerExplanation(app: HttpServer, services: Services, readView: QueueViewReader): void {
   const { kinds, deskPool: pool, guard, env } = services;
   const inTurn = pLimit(AT_ONCE);
-  const sampler = createSampler(services);
+  const sampler = createSampler(services, readView);
   app.addHook('preClose', (done) => {
     sampler.stop();
     done();
@@ -116,7 +122,7 @@ export function registerExplanation(app: HttpServer, services: Services): void {
     const selection: Selection = { scope: reader.access.scope, filter };
     async function explain(sample?: LiveSample): Promise<Explanation> {
       const found = await withinTime(LIMIT, reader.signal, (signal) =>
-        inTurn(() => explainLetters(selection, { isExact: exact, live: sample?.messages }, { pool, kinds, env, signal })),
+        inTurn(() => explainLetters(selection, exact, { pool, kinds, env, signal }, sample?.messages)),
       );
       return shown(found, sample);
     }

@@ -12,10 +12,9 @@ import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
 import { onDestination } from '../requests.ts';
 import type { Services } from '../services.ts';
+import type { QueueViewReader } from './queue-view.ts';
 import { unknownQueue } from './queues.ts';
 
-/** In seconds. The explanation that follows must also fit into the timeout of the command's request. */
-export const LONGEST_SAMPLE = 120;
 /** The survey, the connection and the bindings may take this many milliseconds. */
 const SETUP_TIMEOUT = 30_000;
 const AT_ONCE = 4;
@@ -32,15 +31,28 @@ interface Asked {
 const refusal = (queue: string, reason: string): ApiError =>
   new ApiError(409, 'SAMPLE_REFUSED', `We take no sample of queue ${queue}, because ${reason}.`);
 
-export function createSampler({ kinds, deskPool: pool, guard, env = {} }: Services) {
+export function createSampler({ kinds, deskPool: pool, guard, env = {} }: Services, readView: QueueViewReader) {
   const running = new Set<string>();
   const stopping = new AbortController();
 
   async function requireOperator(request: FastifyRequest, queue: string): Promise<void> {
-    const { queues } = await onDestination(guard.readOwnership);
-    if (!queues.includes(queue) || !(await guard.accessOf(request)).has(queue)) throw unknownQueue(queue);
+    const { queues } = await readView(await guard.accessOf(request));
+    if (!queues.some((one) => one.queue === queue)) throw unknownQueue(queue);
     if (!(await guard.accessOf(request, 'operator')).has(queue))
       throw guard.refuse(request, `You are only a viewer of queue ${queue}.`);
+  }
+
+  /** The first letters of a queue may only arrive during its sample. */
+  async function locate({ queue, selection }: Asked): Promise<ServiceQueue> {
+    const origins = await onDestination(async () => {
+      const known = await readOrigins(pool, selection);
+      return known.length > 0
+        ? known
+        : (await guard.readOwnership()).locate(queue).map(({ kind }) => ({ kind, queue }));
+    });
+    const target = serviceQueueOf(origins, kinds, env);
+    if ('reason' in target) throw refusal(queue, target.reason);
+    return target;
   }
 
   async function take(actor: string, target: ServiceQueue, { queue, seconds, closed }: Asked): Promise<LiveSample> {
@@ -62,19 +74,21 @@ export function createSampler({ kinds, deskPool: pool, guard, env = {} }: Servic
   }
 
   return {
-    /** Passes the sample to `explain`. If the selection has no letters, it takes none. Rejects with an `ApiError`. */
-    async use<T>(request: FastifyRequest, asked: Asked, explain: (sample?: LiveSample) => Promise<T>): Promise<T> {
-      const { queue, selection } = asked;
+    /** Passes the sample to `explain`. Rejects with an `ApiError`. */
+    async use<T>(request: FastifyRequest, asked: Asked, explain: (sample: LiveSample) => Promise<T>): Promise<T> {
+      const { queue } = asked;
       await requireOperator(request, queue);
-      const origins = await onDestination(() => readOrigins(pool, selection));
-      if (origins.length === 0) return explain();
-      const target = serviceQueueOf(origins, kinds, env);
-      if ('reason' in target) throw refusal(queue, target.reason);
+      const target = await locate(asked);
       if (running.has(queue)) throw refusal(queue, 'one is being taken. Try again when it has ended');
-      if (running.size >= AT_ONCE) throw refusal(queue, `${AT_ONCE} others are being taken. Try again when one has ended`);
+      if (running.size >= AT_ONCE)
+        throw refusal(queue, `${AT_ONCE} others are being taken. Try again when one has ended`);
       running.add(queue);
       try {
-        return await explain(await take(guard.actorOf(request).name, target, asked));
+        const sample = await take(guard.actorOf(request).name, target, asked);
+        // Another kind may hide other fields, and read another broker.
+        if ((await locate(asked)).kind.name !== target.kind.name)
+          throw refusal(queue, 'its first letters have just arrived. Try again');
+        return await explain(sample);
       } finally {
         running.delete(queue);
       }

@@ -2,12 +2,12 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { reloads } from '../dead-letters/commands.js';
-import { commandButtons, whyStale } from '../dead-letters/components.js';
+import { commandButtons, operatorButton, whyStale } from '../dead-letters/components.js';
 import { changeFilter, commandFilter } from '../dead-letters/filter.js';
 import { queueTexts } from '../text/queue-texts.js';
 import { bones, button, foreignText, panel, stateOf } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
-import { ask } from '../view/request.js';
+import { ask, post, whyItFailed } from '../view/request.js';
 
 /** @import { Explanation } from '../../../web/desk/explanation.ts' */
 /** @import { Desk } from '../dead-letters/components.js' */
@@ -15,6 +15,10 @@ import { ask } from '../view/request.js';
 
 /** In milliseconds. If an answer takes long, we wait ten times as long instead. */
 const EVERY = 4_000;
+/** The sample and its explanation must fit into the minute after which `post` and many proxies give up. */
+const SAMPLE_SECONDS = 30;
+/** With fewer messages, a sample only reveals the strongest differences. */
+const SMALL_SAMPLE = 100;
 
 /** Returns the view. It only asks the server while `isShown`. @param {Desk} desk @param {FilterForm} filter */
 export function createExplanation(desk, filter) {
@@ -26,6 +30,9 @@ export function createExplanation(desk, filter) {
   /** The query of `found` as JSON, or empty while nothing is shown. */
   let asked = '';
   let took = 0;
+  /** When the running sample began, according to `performance.now()`. @type {number | undefined} */
+  let samplingSince;
+  let sampleFailure = '';
 
   /** The other filters would hide the remaining groups once one is chosen. */
   function scope() {
@@ -45,8 +52,67 @@ export function createExplanation(desk, filter) {
   });
   reloads.add(() => asked !== '' && poll.now());
 
+  /** The result stays until the letters are changed or others are chosen, because a poll would replace it with a weaker one. */
+  async function takeSample() {
+    const askedThen = asked;
+    const timer = setInterval(desk.draw, 1_000);
+    [samplingSince, sampleFailure] = [performance.now(), ''];
+    desk.draw();
+    try {
+      const answer = await post('/v0/dead-letters/explanation/sample', { ...scope(), seconds: SAMPLE_SECONDS });
+      if (asked === askedThen) {
+        poll.stop();
+        found = /** @type {Explanation} */ (answer);
+      }
+    } catch (error) {
+      if (asked === askedThen) sampleFailure = whyItFailed(error, texts);
+    }
+    clearInterval(timer);
+    samplingSince = undefined;
+    desk.draw();
+  }
+
+  /** @param {NonNullable<Explanation['sample']>} sample */
+  const sampleNotes = ({ messages, ended_by: end, unsampled_letters: unsampled }) =>
+    [
+      messages === 0 ? text('sample.empty') : messages < SMALL_SAMPLE && count('sample.small', messages),
+      end === 'bindings' && text('sample.unbound'),
+      unsampled > 0 && count('sample.unsampled', unsampled),
+    ].map((note) => (note ? html`<p class="well small" data-tone="warn">${note}</p>` : nothing));
+
+  /** @param {Explanation} of */
+  function sampling(of) {
+    if (scope().queue === undefined) return nothing;
+    const seconds = samplingSince === undefined ? undefined : (performance.now() - samplingSince) / 1_000;
+    const label = text('sample.take', { seconds: SAMPLE_SECONDS });
+    const disabledReason = seconds === undefined ? undefined : text('sample.running');
+    return html`<div class="line sampling" id="sampling">
+        ${operatorButton(desk, 'run', () => void takeSample(), { className: 'is-small', isDirect: true, label, disabledReason })}
+        ${
+          seconds === undefined
+            ? html`<p class="note">${of.suggests_sample ? text('sample.suggested') : ''}</p>`
+            : html`<progress max=${SAMPLE_SECONDS} value=${seconds} aria-label=${text('sample.running')}></progress>`
+        }
+      </div>
+      ${sampleFailure && html`<p class="well small" data-tone="bad" role="alert">${foreignText(sampleFailure)}</p>`}`;
+  }
+
+  /** @param {string | null} time */
+  const afterDeploy = (time) =>
+    time === null
+      ? nothing
+      : html`<p class="small">${text('explanation.deploy', { time: formats.dateTime(time) })}</p>`;
+
+  /** @param {Explanation} of */
+  function headline({ letters, recovered, earlier, sample, compared_with: used }) {
+    if (used.length === 0) return count('explanation.alone', letters);
+    const sizes = { recovered, earlier, sample: sample?.messages ?? 0, bindings: 0 };
+    const evidence = used.map((basis) => count(`explanation.with.${basis}`, sizes[basis])).join('; ');
+    return count('explanation.compared', letters, { evidence });
+  }
+
   /** @param {Explanation['groups'][number]} group @param {Explanation} of */
-  function row({ where, letters, recovered }, of) {
+  function row({ where, letters, recovered, sampled, after_deploy: deploy }, of) {
     const isChosen = JSON.stringify(filter.current().where) === JSON.stringify(where);
     const choose = () => filter.change({ where: isChosen ? undefined : where, q: undefined, message_id: undefined });
     const fits = changeFilter({ state: 'dead' }, { ...scope(), where });
@@ -64,6 +130,8 @@ export function createExplanation(desk, filter) {
           </button>
         </h3>
         <p class="note">${of.recovered > 0 ? text('explanation.recovered', { n: formats.number(recovered) }) : ''}</p>
+        ${of.compared_with.includes('sample') ? html`<p class="note">${text('explanation.sampled', { n: formats.number(sampled) })}</p>` : nothing}
+        ${afterDeploy(deploy)}
       </div>
       <div class="group-actions line">
         ${commandButtons(desk, 'dead', command, { className: 'is-small', of: where.join(' ') })}
@@ -91,19 +159,22 @@ export function createExplanation(desk, filter) {
   function content(of) {
     const { letters, recovered, unexplained, frequent, unread } = of;
     if (letters === 0) return html`<p class="note">${text('explanation.none')}</p>`;
-    const why = frequent.length > 0 ? text('explanation.frequent') : recovered > 0 ? text('explanation.chance') : '';
+    const isCompared = recovered > 0 || of.compared_with.includes('sample');
+    const why = frequent.length > 0 ? text('explanation.frequent') : isCompared ? text('explanation.chance') : '';
     return html`<div class="stack">
-      <p class="small">
-        ${
-          recovered > 0
-            ? count('explanation.compared', letters, { recovered: formats.number(recovered) })
-            : count('explanation.alone', letters)
-        }
-      </p>
+      <p class="small">${headline(of)}</p>
+      ${of.sample ? sampleNotes(of.sample) : nothing} ${of.groups.length === 0 ? afterDeploy(of.after_deploy) : nothing}
       ${of.failed_in_row ? html`<p class="well small" data-tone="warn">${text('explanation.in-row')}</p>` : nothing}
       ${list('explained', of.groups, of)}
       ${unexplained > 0 ? html`<p class="small">${count('explanation.unexplained', unexplained)} ${why}</p>` : nothing}
-      ${list('frequent', frequent, of)}
+      ${sampling(of)} ${list('frequent', frequent, of)}
+      ${
+        of.shared.length > 0
+          ? html`<p class="note conditions">
+              ${text('explanation.shared')} ${of.shared.map((one) => html`<code>${foreignText(one)}</code> `)}
+            </p>`
+          : nothing
+      }
       ${unread > 0 ? html`<p class="note">${count('explanation.unread', unread)}</p>` : nothing}
       ${of.unknown_fates > 0 ? html`<p class="note">${count('explanation.unknown', of.unknown_fates)}</p>` : nothing}
       ${of.estimated ? html`<p class="note">${text('explanation.estimated')}</p>` : nothing}
@@ -114,7 +185,7 @@ export function createExplanation(desk, filter) {
     const isViewer = desk.session.isViewer();
     const wanted = isShown && isViewer ? JSON.stringify(scope()) : '';
     if (asked !== wanted) {
-      [asked, found] = [wanted, undefined];
+      [asked, found, sampleFailure] = [wanted, undefined, ''];
       (wanted === '' ? poll.stop : poll.now)();
     }
     if (!isShown) return nothing;

@@ -79,8 +79,46 @@ export const queueTexts = {
   ],
   'explanation.none': ['No letters are dead.', 'Nenhuma mensagem está morta.'],
   'explanation.compared': [
-    '{n} dead {letter|letters}, compared with {recovered} whose retry succeeded.',
-    '{n} {mensagem morta, comparada|mensagens mortas, comparadas} com {recovered} cuja nova tentativa deu certo.',
+    '{n} dead {letter|letters}, compared with {evidence}.',
+    '{n} {mensagem morta, comparada|mensagens mortas, comparadas} com {evidence}.',
+  ],
+  'explanation.with.recovered': ['{n} whose retry succeeded', '{n} cuja nova tentativa deu certo'],
+  'explanation.with.sample': [
+    'a sample of {n} live {message|messages}',
+    'uma amostra de {n} {mensagem|mensagens} do tráfego',
+  ],
+  'explanation.with.earlier': ['{n} earlier {letter|letters}', '{n} {mensagem anterior|mensagens anteriores}'],
+  'explanation.with.bindings': ['the bindings of the queue', 'as ligações da fila'],
+  'explanation.sampled': ['Sampled messages with this: {n}', 'Mensagens da amostra com isto: {n}'],
+  'explanation.shared': [
+    'All of them have these values, but we have no evidence that they matter:',
+    'Todas têm estes valores, mas não temos indícios de que importem:',
+  ],
+  'explanation.deploy': [
+    'They began just after a deploy: the consumers were replaced on {time}.',
+    'Começaram logo após um deploy: os consumidores foram substituídos em {time}.',
+  ],
+  'sample.take': ['Sample live traffic for {seconds} s', 'Amostrar o tráfego por {seconds} s'],
+  'sample.suggested': [
+    'This gives stronger evidence. It counts the fields of live messages, and keeps none.',
+    'Isto dá indícios mais fortes. Conta os campos das mensagens que chegam, e não guarda nenhuma.',
+  ],
+  'sample.running': ['A sample is being taken.', 'Uma amostra está sendo colhida.'],
+  'sample.empty': [
+    'No message came during the sample. Try again when the queue is busier.',
+    'Nenhuma mensagem chegou durante a amostra. Tente de novo quando a fila tiver mais movimento.',
+  ],
+  'sample.small': [
+    'Only {n} {message|messages} came, which may be too few. Try again when the queue is busier.',
+    'Só {n} {mensagem chegou|mensagens chegaram}, o que pode ser pouco. Tente de novo quando a fila tiver mais movimento.',
+  ],
+  'sample.unbound': [
+    'The sample ended early, because we could not confirm that the queue still has its bindings.',
+    'A amostra terminou antes, porque não pudemos confirmar que a fila ainda tem suas ligações.',
+  ],
+  'sample.unsampled': [
+    '{n} {letter|letters} came through the default exchange, which a sample cannot see.',
+    '{n} {mensagem veio|mensagens vieram} pela exchange padrão, que uma amostra não vê.',
   ],
   'explanation.alone': [
     '{n} dead {letter|letters}, and nothing to compare with: no retry of that period has succeeded.',
@@ -96,8 +134,8 @@ export const queueTexts = {
     '{n} {mensagem fica|mensagens ficam} sem explicação.',
   ],
   'explanation.chance': [
-    'We found no field in which they differ from the recovered ones by more than chance.',
-    'Não achamos um campo em que difiram das recuperadas além do acaso.',
+    'We found no field in which they differ from the others by more than chance.',
+    'Não achamos um campo em que difiram das outras além do acaso.',
   ],
   'explanation.frequent': [
     'These are their most frequent values. Too few retries succeeded among them to compare with, so healthy messages may have these, too.',
@@ -127,6 +165,8 @@ export const queueTexts = {
   'deaths.hours': ['{n} {hour|hours}', '{n} {hora|horas}'],
   'deaths.days': ['{n} {day|days}', '{n} {dia|dias}'],
   'deaths.recovered': ['Recovered', 'Recuperadas'],
+  'deaths.deploy': ['Deploy', 'Deploy'],
+  'deaths.deploys': ['The consumers were replaced on: {times}', 'Os consumidores foram substituídos em: {times}'],
   'deaths.now': ['now', 'agora'],
   'deaths.from': ['From', 'A partir de'],
   'deaths.table': ['Show the numbers', 'Mostrar os números'],
