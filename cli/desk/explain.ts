@@ -24,7 +24,7 @@ function groupLines(groups: readonly Group[], heading: string, found: Explanatio
   const { estimated, recovered, compared_with: evidence } = found;
   const column = (title: string, of: (group: Group) => string) => [title, ...groups.map(of)];
   const columns = [
-    column('dead', ({ letters }) => `${estimated ? '~' : ''}${number(letters)}`),
+    column(found.retrying > 0 ? 'letters' : 'dead', ({ letters }) => `${estimated ? '~' : ''}${number(letters)}`),
     ...(recovered > 0 ? [column('recovered', (group) => number(group.recovered))] : []),
     ...(evidence.includes('sample') ? [column('sampled', ({ sampled }) => number(sampled))] : []),
   ].map((cells) => cells.map((cell) => cell.padStart(Math.max(...cells.map(({ length }) => length)))));
@@ -34,17 +34,18 @@ function groupLines(groups: readonly Group[], heading: string, found: Explanatio
     : [];
 }
 
-function headlineOf({ letters, recovered, earlier, sample, compared_with: evidence }: Explanation): string {
+function headlineOf({ dead, retrying, recovered, earlier, sample, compared_with: evidence }: Explanation): string {
   const names = {
     recovered: `${number(recovered)} whose retry succeeded`,
     sample: `a sample of ${counted(sample?.messages ?? 0, 'live message')}`,
     earlier: counted(earlier, 'earlier letter'),
     bindings: "the queue's bindings",
   };
-  const dead = counted(letters, 'dead letter');
+  const letters =
+    retrying > 0 ? `${number(dead)} dead and ${counted(retrying, 'retrying letter')}` : counted(dead, 'dead letter');
   return evidence.length > 0
-    ? `${dead}, compared with ${new Intl.ListFormat('en-US').format(evidence.map((basis) => names[basis]))}`
-    : `${dead}, and nothing to compare with: no retry of that period has succeeded`;
+    ? `${letters}, compared with ${new Intl.ListFormat('en-US').format(evidence.map((basis) => names[basis]))}`
+    : `${letters}, and nothing to compare with: no retry of that period has succeeded`;
 }
 
 /** With fewer messages, a sample only reveals the strongest differences. */
@@ -149,7 +150,7 @@ export async function explainLetters(
   terminal: Terminal,
   options: FilterOptions & { sample?: number },
 ): Promise<number> {
-  const { sample } = options;
+  const { sample, state = 'dead_or_retrying' } = options;
   if (options.queue === undefined && options.cause === undefined)
     throw mistake(
       'Say which letters to explain, with --queue or --cause. "order-ingestion dead-letters queues" lists the queues.',
@@ -158,9 +159,9 @@ export async function explainLetters(
     throw mistake(`--sample must be between ${SAMPLE_SECONDS.least}s and ${SAMPLE_SECONDS.most}s.`);
   const { queue, queues, queue_patterns, cause_key, kind, kinds, source, died_from, died_before } = await readFilter(
     terminal,
-    options,
+    { ...options, state },
   );
-  const filter = { queue, queues, queue_patterns, cause_key, kind, kinds, source, died_from, died_before };
+  const filter = { state, queue, queues, queue_patterns, cause_key, kind, kinds, source, died_from, died_before };
   // A script needs exact counts more than a quick answer.
   const found =
     sample === undefined
@@ -179,13 +180,15 @@ export async function explainLetters(
     [values].flat().map((value) => `--${name} ${conditionWord(value)}`),
   );
   const conditions = largest?.where.map((one) => `--where ${conditionWord(one)}`) ?? [];
+  const ofRetrying = largest?.retrying ? [`--state ${state === 'retrying' ? state : 'dead,retrying'}`] : [];
+  const ofState = state === 'dead_or_retrying' ? [] : [`--state ${state}`];
   const sentences = (texts: string[]) => texts.flatMap((text) => wrap(text, terminal.width));
   const suggestion = (lead: string, words: string[]) => ['', lead, `  ${terminal.command(words.join(' '))}`];
   const ofQueue = typeof queue === 'string' ? [] : ['--queue NAME'];
   const ofSample = ofQueue.length > 0 ? flags.filter((flag) => !flag.startsWith('--queue ')) : flags;
   terminal.print(found, () =>
     found.letters === 0
-      ? ['No dead letter matches.']
+      ? [`No ${state.replaceAll('_', ' ')} letter matches.`]
       : [
           ...sentences([headlineOf(found), ...sampleNotesOf(found), ...timingOf(found)]),
           ...groupLines(found.groups, 'they have in common', found),
@@ -197,6 +200,7 @@ export async function explainLetters(
                 'dead-letters explain',
                 ...ofQueue,
                 ...ofSample,
+                ...ofState,
                 '--sample 30s',
               ])
             : []),
@@ -204,6 +208,7 @@ export async function explainLetters(
             ? suggestion('Once the service is fixed, redrive the largest group with:', [
                 'dead-letters redrive',
                 ...flags,
+                ...ofRetrying,
                 ...conditions,
                 '--canary --wait',
               ])

@@ -1,6 +1,6 @@
 // Counts the dead letters that each group selects. SQL counts the letters of other programs, and Node counts jobs.
 import { scanJobs } from '../../db/destination/dead-letters/scan.ts';
-import { conditionOf, type Selection } from '../../db/destination/dead-letters/selection.ts';
+import { conditionOf, IS_RETRYING_LETTER, type Selection } from '../../db/destination/dead-letters/selection.ts';
 import { type Fields, fieldsIn } from '../../messages/fields/fields.ts';
 import { viewOf } from '../../messages/fields/view.ts';
 import { matcherOf } from '../../messages/fields/where.ts';
@@ -32,25 +32,36 @@ export async function countLetters(
   current: CurrentFields,
   selection: Selection,
   { groups, frequent }: Groups,
-): Promise<Counts & { jobs: number }> {
+): Promise<Counts & { jobs: number; retrying: number; retryingByGroup: Counts['byGroup'] }> {
   const all = [...groups, ...frequent];
   const { sql, values } = conditionOf(selection, 1);
   const count = (condition: string) => `(count(*) filter (where ${condition}))::int`;
   const isExplained = groups.map((_, n) => `in_${n}`).join(' or ') || 'false';
   const text = `
     select ${count('is_job')} as jobs, ${count('not is_job')} as letters, ${count('is_outdated')} as outdated, ${count(isExplained)} as explained,
-           ${count('is_outdated or not has_paths')} as unread, array[${all.map((_, n) => count(`in_${n}`)).join()}]::int[] as "inGroups"
+           ${count('is_outdated or not has_paths')} as unread, array[${all.map((_, n) => count(`in_${n}`)).join()}]::int[] as "inGroups",
+           ${count('is_retrying')} as retrying, array[${all.map((_, n) => count(`is_retrying and in_${n}`)).join()}]::int[] as "retryingInGroups"
       from (select ${all.map(({ where }, n) => `${current.allOf(where)} as in_${n},`).join(' ')}
-                   m.died_in is null as is_job, ${IS_OUTDATED} as is_outdated, f.has_paths
+                   m.died_in is null as is_job, ${IS_RETRYING_LETTER} as is_retrying, ${IS_OUTDATED} as is_outdated, f.has_paths
               from ingestion.messages m ${current.join} where ${sql} offset 0) letters`;
-  type Row = Record<'jobs' | 'letters' | 'outdated' | 'explained' | 'unread', number> & { inGroups: number[] };
+  type Row = Record<'jobs' | 'letters' | 'outdated' | 'explained' | 'unread' | 'retrying', number> &
+    Record<'inGroups' | 'retryingInGroups', number[]>;
   let [row] = await readInBulk<Row>(current.pool, text, values);
   if (row?.outdated) {
     await rebuildSelectedFields(current, selection);
     [row] = await readInBulk<Row>(current.pool, text, values);
   }
-  const { jobs = 0, letters = 0, explained = 0, unread = 0, inGroups = [] } = row ?? {};
-  return { jobs, letters, explained, unread, byGroup: new Map(all.map((group, n) => [group, inGroups[n] ?? 0])) };
+  const { jobs = 0, letters = 0, explained = 0, unread = 0, retrying = 0 } = row ?? {};
+  const mapOf = (counts: readonly number[] = []) => new Map(all.map((group, n) => [group, counts[n] ?? 0]));
+  return {
+    jobs,
+    letters,
+    explained,
+    unread,
+    retrying,
+    byGroup: mapOf(row?.inGroups),
+    retryingByGroup: mapOf(row?.retryingInGroups),
+  };
 }
 
 function createCounter({ groups, frequent }: Groups) {

@@ -1,4 +1,4 @@
-// Explains some dead letters: searches a sample for conditions, and then counts the letters that those select.
+// Explains some dead or retrying letters: searches a sample for conditions, and then counts the letters that those select.
 import { setImmediate } from 'node:timers/promises';
 import { countUnknownAmong } from '../../db/destination/dead-letters/fates.ts';
 import { conditionOf, type Selection } from '../../db/destination/dead-letters/selection.ts';
@@ -36,9 +36,11 @@ const MARGIN = 60_000;
 export const MAX_COUNTED = 20_000;
 
 /** `deploy` is the one just after which the group began. */
-export type CountedGroup = Group & { letters: number; deploy?: Date | undefined };
+export type CountedGroup = Group & { letters: number; retrying: number; deploy?: Date | undefined };
 
 export interface Explanation extends Extent, Pick<Findings, 'shared' | 'comparedWith' | 'isInRow'> {
+  /** How many of the letters are retrying. The others are dead. */
+  retrying: number;
   /** The number of recovered letters in the sample. */
   recovered: number;
   /** The number of earlier letters in the sample. */
@@ -110,10 +112,10 @@ async function readLetters(current: CurrentFields, selection: Selection, letters
     until: greatestOf(times) + MARGIN,
   };
   const others = queues.length > 0 ? await sampleRecovered(pool, period, SAMPLE.recovered) : [];
-  const [{ kind = '', queue = null } = {}] = selected;
+  const [first] = selected;
   const older =
-    queue !== null && queues.length === 1
-      ? await sampleEarlier(pool, { kind, queue, before: period.from }, SAMPLE.earlier)
+    first?.queue && queues.length === 1
+      ? await sampleEarlier(pool, { kind: first.kind, queue: first.queue, before: period.from }, SAMPLE.earlier)
       : [];
   const dead = await readSample(current, spread, false);
   return {
@@ -158,8 +160,10 @@ async function search(current: CurrentFields, selection: Selection, count: numbe
   };
 }
 
-const largestFirst = <One extends Group>(groups: readonly One[], counts: Counts) =>
-  groups.map((group) => ({ ...group, letters: counts.byGroup.get(group) ?? 0 })).sort((a, b) => b.letters - a.letters);
+const largestFirst = (groups: readonly Group[], counts: Counts, retrying?: Counts['byGroup']): CountedGroup[] =>
+  groups
+    .map((group) => ({ ...group, letters: counts.byGroup.get(group) ?? 0, retrying: retrying?.get(group) ?? 0 }))
+    .sort((a, b) => b.letters - a.letters);
 
 /** Without `env`, an explanation does not look at the broker. */
 type Context = SearchContext & { env?: NodeJS.ProcessEnv | undefined };
@@ -209,7 +213,7 @@ export async function explainLetters(
   const origins = await readOrigins(pool, selection);
   const bindings = await findBindings(origins, context);
   const { findings, dead, ...compared } = await search(current, selection, extent.letters, { bindings, live });
-  const { jobs, ...ofLetters } = await countLetters(current, selection, findings);
+  const { jobs, retrying, retryingByGroup, ...ofLetters } = await countLetters(current, selection, findings);
   const isEstimate = !isExact && jobs > MAX_COUNTED;
   const sampledJobs = dead.filter(({ queue }) => queue === null);
   const ofJobs =
@@ -220,11 +224,11 @@ export async function explainLetters(
   return {
     ...extent,
     ...compared,
-    ...{ shared, comparedWith, isInRow, isEstimate },
+    ...{ retrying, shared, comparedWith, isInRow, isEstimate },
     // Letters may have come and gone since we read the extent.
     letters: counts.letters,
-    groups: largestFirst(groups, counts).map((group) => ({ ...group, deploy: onsetOf(group.where) })),
-    frequent: largestFirst(frequent, counts),
+    groups: largestFirst(groups, counts, retryingByGroup).map((group) => ({ ...group, deploy: onsetOf(group.where) })),
+    frequent: largestFirst(frequent, counts, retryingByGroup),
     unexplained: counts.letters - counts.explained,
     unread: counts.unread,
     unknownFates: await countUnknownAmong(pool, conditionOf(selection, 1)),

@@ -3,7 +3,7 @@ import { SMALL_BODY, withBodies } from '../../db/destination/dead-letters/bodies
 import { firstLetters } from '../../db/destination/dead-letters/dead-letters.ts';
 import { HAS_UNKNOWN_FATE } from '../../db/destination/dead-letters/fates.ts';
 import type { Scope } from '../../db/destination/dead-letters/scope.ts';
-import { conditionOf, type Selection } from '../../db/destination/dead-letters/selection.ts';
+import { conditionOf, DIED_AT, type Selection } from '../../db/destination/dead-letters/selection.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { type Fields, fieldsIn } from '../../messages/fields/fields.ts';
 import { type Named, viewOf } from '../../messages/fields/view.ts';
@@ -45,7 +45,7 @@ export interface Extent {
 
 export async function readExtent(pool: Pool, selection: Selection): Promise<Extent> {
   const { sql, values } = conditionOf(selection, 1);
-  const text = `select count(*)::int as letters, min(died_at) as "firstDiedAt", max(died_at) as "lastDiedAt" from ingestion.messages m where ${sql}`;
+  const text = `select count(*)::int as letters, min(${DIED_AT}) as "firstDiedAt", max(${DIED_AT}) as "lastDiedAt" from ingestion.messages m where ${sql}`;
   return (await rowsOf<Extent>(pool, text, values))[0] ?? { letters: 0, firstDiedAt: null, lastDiedAt: null };
 }
 

@@ -94,8 +94,8 @@ function collect(channel: Channel, name: string, collector: Collector, end: Abor
     const consuming = channel.consume(
       name,
       (delivery) => {
-        if (!delivery) return interrupted();
-        if (end.aborted || collector.isFull()) return;
+        if (!delivery) interrupted();
+        if (!delivery || end.aborted || collector.isFull()) return;
         collector.add(delivery);
         if (collector.isFull()) resolve('limit');
       },

@@ -17,6 +17,9 @@ const afterDeploy = (what: string) =>
 const Group = named('ExplainedGroup', {
   where: Type.Array(Type.String(), { description: 'The values of `where` that select the group.' }),
   letters: Type.Integer({ description: 'How many of the letters they select. A letter can be in several groups.' }),
+  retrying: Type.Integer({
+    description: 'How many of those are retrying. A command only takes them if its `state` says so.',
+  }),
   recovered: Type.Integer({ description: 'How many of the compared letters from the same period they would select.' }),
   sampled: Type.Integer({
     description: 'How many messages of the sample they select, including those that go on to fail.',
@@ -37,7 +40,9 @@ const LiveSample = named('LiveSample', {
 });
 
 export const Explanation = named('Explanation', {
-  letters: Type.Integer(),
+  letters: Type.Integer({ description: 'The sum of `dead` and `retrying`.' }),
+  dead: Type.Integer(),
+  retrying: Type.Integer(),
   first_died_at: nullable(Time('When the oldest of them died'), 'Null if there are no letters.'),
   last_died_at: nullable(Time('When the newest of them died'), 'Null if there are no letters.'),
   after_deploy: afterDeploy('the letters'),

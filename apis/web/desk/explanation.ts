@@ -24,6 +24,9 @@ export type { Explanation } from './explanation-schema.ts';
 const { kind, kinds: ofKinds, queue, queues, queue_patterns, cause_key, source, died_from, died_before } = filterFields;
 const narrowing = {
   ...{ cause_key, kind, kinds: ofKinds, source, died_from, died_before },
+  state: Type.Optional(
+    Type.Enum(['dead', 'retrying', 'dead_or_retrying'], { description: 'Default: `dead_or_retrying`.' }),
+  ),
   exact: Type.Optional(
     Type.Boolean({
       description: `Counts all dead jobs even if there are more than ${number(MAX_COUNTED)}, which takes longer. The letters of other programs are always counted.`,
@@ -35,7 +38,7 @@ type ExplanationQuery = Static<typeof ExplanationQuery>;
 
 const schema = {
   tags: ['desk'],
-  summary: 'Say what the dead letters of a queue or a cause have in common',
+  summary: 'Say what the dead and retrying letters of a queue or a cause have in common',
   description: `It requires the login of a viewer, and \`queue\` or \`cause_key\`. The groups come from a sample of about ${number(SAMPLE.dead)} letters.`,
   querystring: ExplanationQuery,
   response: { 200: Explanation },
@@ -68,19 +71,20 @@ const LIMIT = { time: 50_000, message: 'Counting these letters takes too long. S
 /** Each explanation holds a sample in memory. */
 const AT_ONCE = 2;
 
-const shownGroup = ({ where, letters, recovered, sampled, basis, deploy }: CountedGroup) => ({
+const shownGroup = ({ where, letters, retrying, recovered, sampled, basis, deploy }: CountedGroup) => ({
   where: where.map(writeWhere),
-  ...{ letters, recovered, sampled },
+  ...{ letters, retrying, recovered, sampled },
   basis: basis ?? null,
   after_deploy: deploy?.toISOString() ?? null,
 });
 
 function shown(found: Awaited<ReturnType<typeof explainLetters>>, sample: LiveSample | undefined): Explanation {
-  const { letters, recovered, earlier, unexplained, unread, groups, frequent, comparedWith } = found;
+  const { letters, retrying, recovered, earlier, unexplained, unread, groups, frequent, comparedWith } = found;
   const hasTraffic = comparedWith.includes('recovered') && frequent.length === 0;
   const isWeak = groups.some(({ basis }) => basis !== 'recovered') || (unexplained > 0 && !hasTraffic);
   return {
-    ...{ letters, recovered, earlier, unexplained, unread },
+    ...{ letters, retrying, recovered, earlier, unexplained, unread },
+    dead: letters - retrying,
     first_died_at: found.firstDiedAt?.toISOString() ?? null,
     last_died_at: found.lastDiedAt?.toISOString() ?? null,
     after_deploy: found.deploy?.toISOString() ?? null,
@@ -116,7 +120,7 @@ export function registerExplanation(app: HttpServer, services: Services, readVie
   async function read(request: FastifyRequest, reply: FastifyReply, query: ExplanationQuery) {
     const reader = await readerOf({ pool, kinds, guard }, request, reply);
     const { exact = false, ...asked } = await withQueueNames(query, reader);
-    const filter = readLetterFilter({ ...asked, state: 'dead' }, kinds);
+    const filter = readLetterFilter({ state: 'dead_or_retrying', ...asked }, kinds);
     if (!filter || (filter.queue ?? filter.queues ?? filter.cause_key) === undefined)
       throw invalidRequest('Name the queue or the cause_key whose letters you want explained.');
     const selection: Selection = { scope: reader.access.scope, filter };

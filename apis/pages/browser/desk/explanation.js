@@ -37,7 +37,9 @@ export function createExplanation(desk, filter) {
   /** The other filters would hide the remaining groups once one is chosen. */
   function scope() {
     const { queue, queues, cause_key, kind, kinds, source, died_from, died_before } = filter.current();
-    return { queue, queues, cause_key, kind, kinds, source, died_from, died_before };
+    // The brake may hold the retries of a whole incident, so the tab of dead letters explains the retrying ones, too.
+    const state = filter.current().state === 'retrying' ? 'retrying' : 'dead_or_retrying';
+    return { state, queue, queues, cause_key, kind, kinds, source, died_from, died_before };
   }
 
   const poll = createPoll(desk, {
@@ -104,21 +106,27 @@ export function createExplanation(desk, filter) {
       : html`<p class="small">${text('explanation.deploy', { time: formats.dateTime(time) })}</p>`;
 
   /** @param {Explanation} of */
-  function headline({ letters, recovered, earlier, sample, compared_with: used }) {
-    if (used.length === 0) return count('explanation.alone', letters);
+  function headline({ dead, retrying, recovered, earlier, sample, compared_with: used }) {
+    const letters =
+      retrying > 0
+        ? count('explanation.both', retrying, { dead: formats.number(dead) })
+        : count('explanation.dead', dead);
+    if (used.length === 0) return text('explanation.alone', { letters });
     const sizes = { recovered, earlier, sample: sample?.messages ?? 0, bindings: 0 };
     const evidence = used.map((basis) => count(`explanation.with.${basis}`, sizes[basis])).join('; ');
-    return count('explanation.compared', letters, { evidence });
+    return text('explanation.compared', { letters, evidence });
   }
 
   /** @param {Explanation['groups'][number]} group @param {Explanation} of */
-  function row({ where, letters, recovered, sampled, after_deploy: deploy }, of) {
+  function row({ where, letters, retrying, recovered, sampled, after_deploy: deploy }, of) {
     const isChosen = JSON.stringify(filter.current().where) === JSON.stringify(where);
-    const choose = () => filter.change({ where: isChosen ? undefined : where, q: undefined, message_id: undefined });
-    const fits = changeFilter({ state: 'dead' }, { ...scope(), where });
+    const state = retrying > 0 ? scope().state : 'dead';
+    const choose = () =>
+      filter.change({ ...(isChosen ? { where: undefined } : { where, state }), q: undefined, message_id: undefined });
+    const fits = changeFilter({ state: 'dead' }, { ...scope(), state, where });
     const command = {
-      selection: { filter: commandFilter(fits) },
-      scope: text('explanation.scope'),
+      selection: { filter: retrying > 0 ? fits : commandFilter(fits) },
+      scope: text(retrying > 0 ? 'explanation.scope-retrying' : 'explanation.scope'),
       inWords: filter.inWords(fits),
     };
     return html`<li class="group entry" data-outcome="dead">
@@ -131,6 +139,7 @@ export function createExplanation(desk, filter) {
         </h3>
         <p class="note">${of.recovered > 0 ? text('explanation.recovered', { n: formats.number(recovered) }) : ''}</p>
         ${of.compared_with.includes('sample') ? html`<p class="note">${text('explanation.sampled', { n: formats.number(sampled) })}</p>` : nothing}
+        ${retrying > 0 ? html`<p class="note">${text('explanation.retrying', { n: formats.number(retrying) })}</p>` : nothing}
         ${afterDeploy(deploy)}
       </div>
       <div class="group-actions line">

@@ -77,11 +77,14 @@ export const queueTexts = {
     'This reads the bodies of the letters, so it needs a login.',
     'Isto lê o conteúdo das mensagens, e por isso exige login.',
   ],
-  'explanation.none': ['No letters are dead.', 'Nenhuma mensagem está morta.'],
-  'explanation.compared': [
-    '{n} dead {letter|letters}, compared with {evidence}.',
-    '{n} {mensagem morta, comparada|mensagens mortas, comparadas} com {evidence}.',
+  'explanation.none': ['No letters are dead or retrying.', 'Nenhuma mensagem está morta ou a repetir.'],
+  'explanation.dead': ['{n} dead {letter|letters}', '{n} {mensagem morta|mensagens mortas}'],
+  'explanation.both': [
+    '{dead} dead and {n} retrying {letter|letters}',
+    '{n} {mensagem|mensagens} a repetir e {dead} mortas',
   ],
+  'explanation.retrying': ['Retrying among them: {n}', 'A repetir entre elas: {n}'],
+  'explanation.compared': ['{letters}, compared with {evidence}.', '{letters}, em comparação com {evidence}.'],
   'explanation.with.recovered': ['{n} whose retry succeeded', '{n} cuja nova tentativa deu certo'],
   'explanation.with.sample': [
     'a sample of {n} live {message|messages}',
@@ -121,8 +124,8 @@ export const queueTexts = {
     '{n} {mensagem veio|mensagens vieram} pela exchange padrão, que uma amostra não vê.',
   ],
   'explanation.alone': [
-    '{n} dead {letter|letters}, and nothing to compare with: no retry of that period has succeeded.',
-    '{n} {mensagem morta|mensagens mortas}, e nada com que comparar: nenhuma nova tentativa desse período deu certo.',
+    '{letters}, and nothing to compare with: no retry of that period has succeeded.',
+    '{letters}, e nada com que comparar: nenhuma nova tentativa desse período deu certo.',
   ],
   'explanation.in-row': [
     'Most unexplained letters failed in a row, with no recovered letter between them. That looks like an outage, or like one batch.',
@@ -154,10 +157,14 @@ export const queueTexts = {
     'As contagens vêm de uma amostra. Um reenvio ou descarte mostra antes a contagem exata.',
   ],
   'explanation.scope': ['All dead letters of this group', 'Todas as mensagens mortas deste grupo'],
+  'explanation.scope-retrying': [
+    'All letters of this group, including the retrying ones',
+    'Todas as mensagens deste grupo, inclusive as que estão a repetir',
+  ],
   'deaths.title': ['Deaths over time', 'Mortes ao longo do tempo'],
   'deaths.none': [
-    'No letter is dead, and none has recovered through a retry in the last day.',
-    'Nenhuma mensagem está morta, e nenhuma se recuperou com uma nova tentativa no último dia.',
+    'No letter is dead or retrying, and none has recovered through a retry in the last day.',
+    'Nenhuma mensagem está morta ou a repetir, e nenhuma se recuperou com uma nova tentativa no último dia.',
   ],
   'deaths.scale': ['Up to {top} in {width}', 'Até {top} em {width}'],
   'deaths.seconds': ['{n} {second|seconds}', '{n} {segundo|segundos}'],
