@@ -14,6 +14,10 @@ import type { DeskContext } from '../context.ts';
 import { forgetOldDeploys, recordDeploy } from '../store/deploys.ts';
 import { advance, type Generation, type Replacement } from './generations.ts';
 
+type Context = Pick<DeskContext, 'kinds' | 'pool' | 'isConsuming'> & {
+  configuration: Pick<DeskContext['configuration'], 'rabbitmq'>;
+};
+
 /** We ask when this many of the new connections were opened, and store the hashes of this many. */
 const CONNECTIONS = { asked: 5, stored: 50 };
 /** In milliseconds. */
@@ -38,7 +42,7 @@ async function timeOf({ get }: Management, { newcomers }: Replacement): Promise<
 }
 
 /** Follows the queues of one virtual host. */
-function createFollower(place: Place, { pool, configuration: { rabbitmq } }: DeskContext) {
+function createFollower(place: Place, { pool, configuration: { rabbitmq } }: Context) {
   const surveyor = surveyorOf(rabbitmq, place, rabbitmq);
   const management = managementOfQueue(place, rabbitmq);
   let generations = new Map<string, Generation>();
@@ -77,7 +81,7 @@ function createFollower(place: Place, { pool, configuration: { rabbitmq } }: Des
   };
 }
 
-export function deploysTask(context: DeskContext): Task {
+export function deploysTask(context: Context): Task {
   const { kinds, pool } = context;
   const followers = new Map<string, () => Promise<void>>();
   let cleanedAt = -Infinity;

@@ -36,6 +36,7 @@ beforeAll(async () => {
       mail: { queues: ['mail*'], operators: ['mail-devs'] },
     },
     kinds: [deadLettersOf(DEAD_LETTERS, { watch: '0s', hide: ['plan'] })],
+    prepare: () => Promise.resolve({ DESK_READING: 'private' }),
   });
   vhost = new URL(system.env.RABBITMQ_URL).pathname.slice(1);
   await system.channel.assertExchange('graves', 'fanout');

@@ -2,8 +2,10 @@ import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { deadLettersOf } from '../../index.ts';
+import { recordDeploy } from '../../desk/store/deploys.ts';
 import { startSystem } from '../../desk/system.fixture.ts';
 import { eventually } from '../harness/eventually.ts';
+import { callManagement } from '../harness/management.ts';
 import { OPERATOR } from '../harness/secret.ts';
 import { installedBroker } from '../harness/vhosts.ts';
 import { expectAccessible, expectNothingCutOff, expectNoTextOverAnother } from './browser.ts';
@@ -139,6 +141,41 @@ describeInChromium('the page of a queue', (chromium) => {
     const download = page.waitForEvent('download');
     await page.locator('#message-data').getByRole('button', { name: 'Download' }).click();
     expect(await (await (await download).createReadStream()).toArray()).toEqual([Buffer.from([8, 0xff])]);
+    expect(errors()).toEqual([]);
+  });
+
+  test('a sample finds a group that began at the mark of a deploy', async () => {
+    const { channel } = system;
+    await channel.assertExchange('orders', 'topic');
+    await channel.assertQueue('shop', { deadLetterExchange: '', deadLetterRoutingKey: 'billing.dlq' });
+    for (const key of ['order.*', 'spare']) await channel.bindQueue('shop', 'orders', key);
+    await channel.consume('shop', (delivery) => {
+      if (delivery?.fields.routingKey === 'order.refunded') channel.reject(delivery, false);
+      else if (delivery) channel.ack(delivery);
+    });
+    const publish = () => {
+      for (const { key, body } of NUMBERS.map(paymentOf))
+        channel.publish('orders', key, Buffer.from(JSON.stringify(body)), { appId: 'shop' });
+      return channel.waitForConfirms();
+    };
+    await recordDeploy(system.pool, { queue: 'shop', at: Date.now() - 5_000, connections: ['new'] });
+    await publish();
+    const { page, errors } = await visit('shop');
+    await page.locator('#deploys').getByText('The consumers were replaced on').waitFor();
+    expect(await page.locator('#deaths svg line.deploy').count()).toBe(1);
+
+    await page.getByRole('button', { name: 'Sample live traffic' }).click();
+    await page.getByRole('progressbar', { name: 'A sample is being taken.' }).waitFor();
+    const path = `/exchanges${new URL(system.env.RABBITMQ_URL).pathname}/orders/bindings/source`;
+    await eventually(async () => expect(await callManagement(installedBroker().managementUrl, path)).toHaveLength(4));
+    await publish();
+    // The sample ends early once the queue has lost a binding.
+    await channel.unbindQueue('shop', 'orders', 'spare');
+    await page.locator('#explanation').getByText(`a sample of ${NUMBERS.length} live messages`).waitFor();
+    expect(await page.locator('#explained li').allInnerTexts()).toEqual([
+      expect.stringMatching(/key=order.refunded.*Sampled messages with this: 134.*began just after a deploy/s),
+    ]);
+    await expectTidy(page);
     expect(errors()).toEqual([]);
   });
 
