@@ -55,7 +55,12 @@ test('two consumers record one deploy, which the chart and the explanation show 
   await system.untilLetters('', [{ state: 'dead' }, { state: 'dead' }, { state: 'dead' }]);
   const times = deploys.map((at) => new Date(at).toISOString());
   expect(await system.get('/v0/queue/deaths?name=billing')).toMatchObject({ deploys: times });
-  const { text } = await runAction(system.url, (terminal) => explainLetters(terminal, { queue: 'billing' }), false, env);
+  const { text } = await runAction(
+    system.url,
+    (terminal) => explainLetters(terminal, { queue: 'billing' }),
+    false,
+    env,
+  );
   expect(text).toContain('They began just after a deploy');
 
   for (let n = 1; n <= DEPLOYS_KEPT.perQueue; n += 1)

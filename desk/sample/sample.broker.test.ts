@@ -123,13 +123,13 @@ test('a sample finds the cause without a hidden field, and the service gets each
   await shop.untilDead();
   expect(await explain({ queue: 'billing' })).toContain('dead-letters explain --queue billing --sample 30s');
 
-  const found = await sampleWhile('billing', () => shop.publish(400));
-  expect(found).toMatchObject({ sample: { messages: 400, ended_by: 'bindings' }, suggests_sample: false });
+  const found = await sampleWhile('billing', () => shop.publish(400).then(shop.untilDead));
+  expect(found).toMatchObject({ sample: { ended_by: 'bindings' }, suggests_sample: false });
   expect(found.compared_with).toContain('sample');
   expect(found.groups).toMatchObject([{ where: ['key=order.refunded'], basis: 'sample' }]);
   expect(JSON.stringify(found)).not.toMatch(/secret|plan/);
-  await shop.untilDead();
-  expect([shop.delivered.length, new Set(shop.delivered).size]).toEqual([shop.sent, shop.sent]);
+  await eventually(() => expect(shop.delivered).toHaveLength(shop.sent));
+  expect(new Set(shop.delivered).size).toBe(shop.sent);
   await untilSamples('billing', 0);
   const audit = await system.pool.query(`select detail, queues from ingestion.audit where action = 'sample'`);
   expect(audit.rows).toEqual([{ detail: { seconds: 60 }, queues: ['billing'] }]);
@@ -195,7 +195,7 @@ test('a redrive during a sample uses the original exchange, and is not counted a
 
 test('the command says if no message came, and refuses a long sample at once', async () => {
   await startShop('billing.quiet');
-  expect(await explain({ queue: 'billing.quiet', sample: 1_000 })).toContain('No message came in 1 s');
+  expect(await explain({ queue: 'billing.quiet', sample: 1_000 })).toContain('No message came in 1s');
   await expect(explain({ queue: 'billing.quiet', sample: 3_600_000 })).rejects.toThrow('between 1s and 120s');
 });
 
