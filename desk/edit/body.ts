@@ -11,15 +11,17 @@ import type { AnyKind } from '../../messages/message-kind.ts';
 import { bodyOf, metadataOfLetter } from '../fields/body.ts';
 import { maskOfCredentials, restoreCredentials, withoutHiddenFields } from '../fields/hide.ts';
 import { valuesOfLetter } from '../fields/mask.ts';
-import { charsetOfBytes } from '../fields/read-bytes.ts';
+import { type Archive, archiveOf, charsetOfBytes, type Unread } from '../fields/read-bytes.ts';
 import type { StoredLetter } from '../letter.ts';
 import { messageOfLetter } from '../frameworks/message.ts';
 
 const SIGNATURE = /signature|hmac|digest|checksum|^body-sign$|^content-md5$/i;
 const SIGNED_TOKEN = /^eyJ[\w-]+(\.[\w-]*){2,4}$/;
 
-interface Editable {
+export interface Editable {
+  /** The body after unpacking. */
   bytes: Buffer;
+  archive: Archive | undefined;
   text: string;
   charset: string | undefined;
   /** The properties that declare its character set. */
@@ -38,17 +40,15 @@ const valuesOf = ({ sendsBack }: AnyKind, letter: StoredLetter) =>
 
 const textOfData = (holder: unknown): string => jsonTextOf(inheritLongNumbers({ data: fieldsOf(holder).data }, holder));
 
-/** Returns the reason if the body cannot be edited. */
-function editableOf(kind: AnyKind, letter: StoredLetter): Editable | string {
-  const { body: bytes, properties: declared } = letter;
-  const { headers } = metadataOfLetter(letter);
-  const { contentEncoding = '' } = declared;
-  if (headers.compression !== undefined) return 'it is compressed';
-  if (!/^(identity)?$/i.test(contentEncoding) && (contentEncoding.includes(':') || !encodingNamed(contentEncoding)))
-    return `it is encoded as ${contentEncoding}`;
-  if (bytes.length > MAX_BODY_BYTES) return `it has more than ${MAX_BODY_BYTES} bytes`;
-  // A wrapper is UTF-8, and the properties describe the message inside it.
-  const properties = messageOfLetter(letter).wrapper ? {} : declared;
+/** Unpacks and decodes a body. Returns the reason if we could not write it back, or if its service would reject any change. */
+export function openBody(message: Unread): Editable | string {
+  const { headers, properties } = message;
+  const { contentEncoding = '' } = properties;
+  const archive = archiveOf(message);
+  if (!archive && headers.compression !== undefined) return 'it is compressed in a format that we cannot read';
+  if (!archive && !isPlain(contentEncoding)) return `it is encoded as ${contentEncoding}`;
+  const bytes = archive ? archive.content : message.body;
+  if (!bytes || bytes.length > MAX_BODY_BYTES) return `it has more than ${MAX_BODY_BYTES} bytes`;
   const charset = charsetOfBytes(bytes, properties);
   if (!encodingOf(bytes, charset)) return `its character set ${charset} is unknown`;
   const text = decodeText(bytes, charset);
@@ -57,10 +57,26 @@ function editableOf(kind: AnyKind, letter: StoredLetter): Editable | string {
   const signature = Object.keys(headers).find((name) => SIGNATURE.test(name));
   if (signature !== undefined) return `its header ${signature} would no longer match`;
   if (SIGNED_TOKEN.test(text)) return 'it is signed';
+  return { bytes, archive, text, charset, properties };
+}
+
+const isPlain = (encoding: string): boolean =>
+  /^(identity)?$/i.test(encoding) || (!encoding.includes(':') && encodingNamed(encoding) !== undefined);
+
+/** Like `openBody`, for the bytes that we store, or for bytes that should replace them. */
+export function openStoredBody(letter: StoredLetter, body = letter.body): Editable | string {
+  // A wrapper is UTF-8, and the properties describe the message inside it.
+  const properties = messageOfLetter(letter).wrapper ? {} : letter.properties;
+  return openBody({ body, properties, headers: metadataOfLetter(letter).headers });
+}
+
+/** Returns the reason if the body cannot be edited as a whole. */
+function editableOf(kind: AnyKind, letter: StoredLetter): Editable | string {
+  const body = openStoredBody(letter);
+  if (typeof body === 'string' || !kind.hide) return body;
   const { data } = valuesOf(kind, letter);
-  if (kind.hide && (typeof data !== 'object' || !isDeepStrictEqual(fieldsOf(decodeJson(text)).data, data)))
-    return 'its kind hides fields, so only plain JSON can be edited';
-  return { bytes, text, charset, properties };
+  const isPlainJson = typeof data === 'object' && isDeepStrictEqual(fieldsOf(decodeJson(body.text)).data, data);
+  return isPlainJson ? body : 'its kind hides fields, so only plain JSON can be edited';
 }
 
 export function draftOfBody(kind: AnyKind, letter: StoredLetter): BodyDraft {
@@ -93,12 +109,13 @@ export function editedBytes(kind: AnyKind, letter: StoredLetter, given: string):
   return encode(body, restoreCredentials(metadataOfLetter(letter), body.text, text));
 }
 
-function encode({ bytes: original, properties }: Editable, text: string): Buffer {
+/** Writes a text in the character set and the compression of the body that it replaces. Throws a `BodyError` if that set lacks a character. */
+export function encode({ bytes: original, archive, properties }: Editable, text: string): Buffer {
   // The operator may have changed the declaration of an XML document.
-  const charset = charsetOfBytes(Buffer.from(text), properties);
+  const charset = charsetOfBytes(Buffer.from(text.slice(0, 200)), properties);
   if (!encodingOf(original, charset)) throw new BodyError(`the character set ${charset} is unknown. Declare UTF-8`);
   const bytes = encodeLike(original, text, charset);
-  if (bytes) return bytes;
+  if (bytes) return archive ? archive.pack(bytes) : bytes;
   const lacking = [...new Set(text)].find((character) => !encodeLike(original, character, charset));
   throw new BodyError(
     `the letter is in ${charset}, which lacks the character "${lacking}". Replace it, or write it as an escape of JSON or XML`,

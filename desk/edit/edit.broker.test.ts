@@ -1,4 +1,3 @@
-import { gzipSync } from 'node:zlib';
 import type { ConfirmChannel } from 'amqplib';
 import { describe, expect, test } from 'vitest';
 import { deadLettersOf } from '../../index.ts';
@@ -109,7 +108,7 @@ for (const { title, broker } of eachBroker()) {
 
       for (const [name, body, properties, why] of [
         ['binary', Buffer.of(8, 1), {}, 'it is binary'],
-        ['packed', gzipSync('{}'), { contentEncoding: 'gzip' }, 'encoded as gzip'],
+        ['packed', Buffer.from('{}'), { contentEncoding: 'zstd' }, 'encoded as zstd'],
         ['signed', '{}', { headers: { 'X-Signature': 'a' } }, 'X-Signature'],
       ] as const) {
         const { edit } = await system.kill(name, body, properties);

@@ -22,10 +22,10 @@ export interface Changes {
   queue?: string | undefined;
 }
 
-const typeOf = (wire: Buffer | undefined): string => wire?.toString('latin1', 0, 1) ?? 'S';
+export const typeOf = (wire: Buffer | undefined): string => wire?.toString('latin1', 0, 1) ?? 'S';
 
 /** Whether a header would arrive as the operator has set it. A redrive sets, resets or removes the others. */
-function isFree({ sendsBack }: AnyKind, letter: StoredLetter, name: string): boolean {
+export function isFree({ sendsBack }: AnyKind, letter: StoredLetter, name: string): boolean {
   const message = messageOfLetter(letter);
   const probe = { ...message, data: message.data, headers: { ...message.headers, [name]: 'probe' } };
   return name !== LETTER_HEADER && headersAfterRedrive(probe, sendsBack?.errorHeader)[name] === 'probe';
@@ -46,9 +46,10 @@ export function draftOf(kind: AnyKind, letter: StoredLetter): BodyDraft & { head
 }
 
 /** A header keeps its wire type, because services in typed languages depend on it. */
-function wireOf(name: string, text: string, before: Buffer | undefined): Buffer {
+export function wireOf(name: string, text: string, before: Buffer | undefined): Buffer {
   const type = typeOf(before);
   if (type === 'S' || type === 'V') return headerValueOf(text);
+  if (type === 'x') return headerValueOf(text, type);
   if (type === 't' && /^(true|false)$/.test(text)) return wireValueOf(text === 'true');
   const wire = wireNumberOf(type, text);
   if (wire) return wire;
@@ -84,13 +85,21 @@ function editedProperties(kind: AnyKind, letter: StoredLetter, headers: NonNulla
 export function applyChanges(kind: AnyKind, letter: StoredLetter, changes: Changes): StoredLetter {
   const { text, headers = {}, queue: sendTo = letter.sendTo } = changes;
   const body = text === undefined ? letter.body : editedBytes(kind, letter, text);
-  const rawProperties = editedProperties(kind, letter, headers);
-  const outer = { ...letter, ...describeProperties(rawProperties), body, rawProperties, sendTo };
-  const message = messageOf(outer, body);
+  return withContent(letter, { body, rawProperties: editedProperties(kind, letter, headers), sendTo });
+}
+
+type Content = Pick<StoredLetter, 'body' | 'rawProperties' | 'sendTo'>;
+
+/** Returns a copy of the letter with this content, and with its hashes. Throws a `BodyError` if that has damaged a wrapper. */
+export function withContent(letter: StoredLetter, content: Content): StoredLetter {
+  const { body, rawProperties } = content;
   const { wrapper } = messageOfLetter(letter);
+  const isDescribed = rawProperties === letter.rawProperties && !wrapper;
+  const outer = Object.assign({}, letter, isDescribed ? undefined : describeProperties(rawProperties), content);
+  const message = messageOf(outer, body);
   // The properties of the message are inside the wrapper, too.
   if (wrapper && !message.wrapper)
     throw new BodyError(`the body must remain a wrapper of ${wrapper.framework.name}. Change the message inside it`);
-  const hashes = { ...letter.hashes, ...contentHashesOf(message, splitProperties(rawProperties).messageId) };
-  return withMessageInside({ ...outer, hashes }, message);
+  outer.hashes = { ...letter.hashes, ...contentHashesOf(message, splitProperties(rawProperties).messageId) };
+  return withMessageInside(outer, message);
 }

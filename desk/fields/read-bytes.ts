@@ -1,5 +1,5 @@
 // Unpacks, decodes and parses the body of another program's letter, as its properties declare it.
-import { brotliDecompressSync, gunzipSync, inflateRawSync, inflateSync } from 'node:zlib';
+import zlib from 'node:zlib';
 import { fieldsOf, isDeeperThan } from '../../messages/body.ts';
 import { charsetOf, decodeText, encodingNamed } from '../../messages/charsets.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
@@ -8,39 +8,71 @@ import { type Content, type LetterBody, MAX_UNPACKED_BYTES } from '../../message
 import { FORM_TYPE, isForm, parseForm } from './form.ts';
 
 type Properties = QueueDelivery['properties'];
-type Unread = Pick<QueueDelivery, 'properties' | 'headers'> & { body: Buffer };
+export type Unread = Pick<QueueDelivery, 'properties' | 'headers'> & { body: Buffer };
 type Parse = (json: string) => unknown;
 
-const UNPACKERS = [
-  { compression: 'gzip', unpack: gunzipSync, fits: (bytes: Buffer) => bytes.readUInt16BE() === 0x1f8b },
+/** The default quality of Brotli is meant for static files, and is many times slower. */
+const BROTLI = { params: { [zlib.constants.BROTLI_PARAM_QUALITY]: 5 } };
+
+const ARCHIVES = [
+  {
+    compression: 'gzip',
+    unpack: zlib.gunzipSync,
+    pack: zlib.gzipSync,
+    fits: (bytes: Buffer) => bytes.readUInt16BE() === 0x1f8b,
+  },
   // This is the header of zlib, which Celery and Spring write. Text rarely passes both it and the checksum.
   {
     compression: 'deflate',
-    unpack: inflateSync,
+    unpack: zlib.inflateSync,
+    pack: zlib.deflateSync,
     fits: (bytes: Buffer) => (bytes.readUInt8() & 0x8f) === 8 && bytes.readUInt16BE() % 31 === 0,
   },
   // Raw deflate, which .NET writes, and Brotli have no header.
-  { compression: 'deflate', unpack: inflateRawSync, fits: (_: Buffer, said: string) => /deflate/i.test(said) },
-  { compression: 'br', unpack: brotliDecompressSync, fits: (_: Buffer, said: string) => /\bbr(otli)?\b/i.test(said) },
+  {
+    compression: 'deflate',
+    unpack: zlib.inflateRawSync,
+    pack: zlib.deflateRawSync,
+    fits: (_: Buffer, said: string) => /deflate/i.test(said),
+  },
+  {
+    compression: 'br',
+    unpack: zlib.brotliDecompressSync,
+    pack: (bytes: Buffer) => zlib.brotliCompressSync(bytes, BROTLI),
+    fits: (_: Buffer, said: string) => /\bbr(otli)?\b/i.test(said),
+  },
 ] as const;
 
-/** Never throws. A damaged archive counts as binary. Celery names its compression in a header. */
-export function readBytes({ body: bytes, properties, headers }: Unread, parse = parseAsWritten): LetterBody {
-  const size = { bytes: bytes.length };
+export interface Archive {
+  compression: NonNullable<LetterBody['compression']>;
+  /** Undefined if the content is too large. */
+  content: Buffer | undefined;
+  /** Compresses other content in the same format. */
+  pack: (content: Buffer) => Buffer;
+}
+
+/** Returns undefined if the body is not compressed, or is damaged. Celery names its compression in a header. */
+export function archiveOf({ body: bytes, properties, headers }: Unread): Archive | undefined {
   const said = [properties.contentEncoding, headers.compression].filter((one) => typeof one === 'string').join();
-  for (const { compression, unpack, fits } of UNPACKERS) {
+  for (const { compression, unpack, pack, fits } of ARCHIVES) {
     if (bytes.length < 2 || !fits(bytes, said)) continue;
     try {
-      return {
-        ...contentOf(unpack(bytes, { maxOutputLength: MAX_UNPACKED_BYTES }), properties, parse),
-        ...size,
-        compression,
-      };
+      return { compression, pack, content: unpack(bytes, { maxOutputLength: MAX_UNPACKED_BYTES }) };
     } catch (error) {
-      if (fieldsOf(error).code === 'ERR_BUFFER_TOO_LARGE') return { format: 'too_large', ...size, compression };
+      if (fieldsOf(error).code === 'ERR_BUFFER_TOO_LARGE') return { compression, pack, content: undefined };
     }
   }
-  return { ...contentOf(bytes, properties, parse), ...size };
+  return undefined;
+}
+
+/** Never throws. A damaged archive counts as binary. */
+export function readBytes(message: Unread, parse = parseAsWritten): LetterBody {
+  const { body, properties } = message;
+  const archive = archiveOf(message);
+  if (!archive) return { ...contentOf(body, properties, parse), bytes: body.length };
+  const { content, compression } = archive;
+  if (!content) return { format: 'too_large', bytes: body.length, compression };
+  return { ...contentOf(content, properties, parse), bytes: body.length, compression };
 }
 
 const XML_DECLARATION = /^<\?xml\s[^>]*?\bencoding\s*=\s*["']([^"']+)/;
