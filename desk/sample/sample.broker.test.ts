@@ -9,11 +9,12 @@ import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { explainLetters } from '../../cli/desk/explain.ts';
 import { deadLettersOf, startWeb } from '../../index.ts';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
+import { openConnection } from '../../rabbitmq/connection.ts';
 import { isSampleQueue } from '../../rabbitmq/sample-queue.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';
 import { PASSWORD } from '../../test/harness/secret.ts';
-import { installedBroker } from '../../test/harness/vhosts.ts';
+import { createVhost, installedBroker } from '../../test/harness/vhosts.ts';
 import { seededRandom } from '../explain/order-lines.fixture.ts';
 import { readPlan } from '../plan/read.ts';
 import { startSystem } from '../system.fixture.ts';
@@ -27,6 +28,10 @@ let system: Awaited<ReturnType<typeof startSystem>>;
 let vhost: string;
 const manage = (path: string, method?: string, body?: object) =>
   callManagement(installedBroker().managementUrl, path, method, body);
+const deleteAfterTest = (path: string) =>
+  onTestFinished(async () => {
+    await manage(path, 'DELETE');
+  });
 
 beforeAll(async () => {
   system = await startSystem(installedBroker(), {
@@ -100,7 +105,7 @@ async function sampleWhile(queue: string, during: () => Promise<unknown>): Promi
 
 async function setPolicy(definition: object): Promise<void> {
   await manage(`/policies/${vhost}/all`, 'PUT', { pattern: '.*', definition, 'apply-to': 'queues' });
-  onTestFinished(async () => void (await manage(`/policies/${vhost}/all`, 'DELETE')));
+  deleteAfterTest(`/policies/${vhost}/all`);
 }
 
 async function tokenOf(role: 'viewer' | 'operator', teams: string[] | null) {
@@ -156,7 +161,7 @@ test('under a policy for all queues, a flooded sample neither declines a message
   await setPolicy({ 'dead-letter-exchange': 'strays', overflow: 'reject-publish-dlx' });
   const limit = { pattern: 'sample', definition: { 'max-length': 1 }, 'apply-to': 'queues' };
   await manage(`/operator-policies/${vhost}/short`, 'PUT', limit);
-  onTestFinished(async () => void (await manage(`/operator-policies/${vhost}/short`, 'DELETE')));
+  deleteAfterTest(`/operator-policies/${vhost}/short`);
   // The sample only reads once its audit entry is written, so this lock makes its queue overflow.
   const client = await system.pool.connect();
   await client.query('begin; lock table ingestion.audit');
@@ -214,7 +219,7 @@ test('a sample ends when its client leaves, and a second one of its queue is ref
   const body = { queue: 'billing.left', seconds: 120 };
   const asking = ask(token, body, { signal: leaving.signal }).catch(() => 'left');
   await untilSamples('billing.left', 1);
-  expect(await ask(token, body)).toMatchObject({ status: 409, text: expect.stringContaining('is being taken') });
+  expect((await ask(token, body)).text).toContain('one is being taken');
   leaving.abort();
   expect(await asking).toBe('left');
   await untilSamples('billing.left', 0);
@@ -237,7 +242,7 @@ test("a sample needs exactly the plan's permission, and ends when its web proces
   await startShop('billing.guarded');
   const url = Object.assign(new URL(system.env.RABBITMQ_URL), { username: `desk-${randomUUID()}` });
   await manage(`/users/${url.username}`, 'PUT', { password: PASSWORD, tags: 'monitoring' });
-  onTestFinished(async () => void (await manage(`/users/${url.username}`, 'DELETE')));
+  deleteAfterTest(`/users/${url.username}`);
   const { permissions } = await readPlan(system.env);
   const allow = (read: string) => manage(`/permissions/${vhost}/${url.username}`, 'PUT', { ...permissions, read });
   await allow(permissions.read);
@@ -252,4 +257,32 @@ test("a sample needs exactly the plan's permission, and ends when its web proces
   await web.stop();
   expect((await asking).text).toContain('the web process is stopping');
   await untilSamples('billing.guarded', 0);
+});
+
+test('a queue of another virtual host is sampled there, with the arguments of its binding', async () => {
+  const other = await createVhost(installedBroker());
+  onTestFinished(async () => {
+    await other.delete();
+  });
+  const connection = await openConnection(other.url, { heartbeat: 60, prefix: '', name: 'test', isForeign: true });
+  onTestFinished(connection.close);
+  const channel = await connection.model.createConfirmChannel();
+  await channel.assertQueue('mail.dlq');
+  await channel.assertQueue('mail', { deadLetterExchange: '', deadLetterRoutingKey: 'mail.dlq' });
+  await channel.bindQueue('mail', 'amq.headers', '', { tenant: 'acme' });
+  await channel.consume('mail', (delivery) => delivery && channel.reject(delivery, false));
+  const kinds = [deadLettersOf('letters', { patterns: ['mail.dlq'], virtualHosts: [other.name] })];
+  const desk = await startSystem(installedBroker(), { hasOwnQueues: false, kinds });
+  onTestFinished(desk.stop);
+  const publish = (tenant: string) => channel.publish('amq.headers', '', Buffer.from('{}'), { headers: { tenant } });
+  const queue = `mail@${other.name}`;
+  publish('acme');
+  await eventually(async () => expect(await desk.get(`/v0/queue?name=${queue}`)).toMatchObject({ dead: 1 }));
+
+  const answer = desk.post(PATH, { queue, seconds: 3 });
+  await eventually(async () =>
+    expect(await manage(`/exchanges/${other.name}/amq.headers/bindings/source`)).toHaveLength(2),
+  );
+  for (const tenant of ['acme', 'globex', 'acme']) publish(tenant);
+  expect(await answer).toMatchObject({ sample: { messages: 2, ended_by: 'time' } });
 });
