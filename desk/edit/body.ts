@@ -1,7 +1,7 @@
 // Offers the body of another program's letter as text, and turns an operator's correction into the bytes that its service expects.
 import { isDeepStrictEqual } from 'node:util';
 import { BodyError, fieldsOf, MAX_BODY_BYTES } from '../../messages/body.ts';
-import { decodeText, encodeLike, encodingNamed, encodingOf } from '../../messages/charsets.ts';
+import { decodeText, encodeLike, encodingNamed, encodingOf, hasByteOrderMark } from '../../messages/charsets.ts';
 import { jsonTextOf } from '../../messages/fields/view.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
 import { restoreHidden } from '../../messages/hide.ts';
@@ -113,8 +113,11 @@ export function editedBytes(kind: AnyKind, letter: StoredLetter, given: string):
 export function encode({ bytes: original, archive, properties }: Editable, text: string): Buffer {
   // The operator may have changed the declaration of an XML document.
   const charset = charsetOfBytes(Buffer.from(text.slice(0, 200)), properties);
-  if (!encodingOf(original, charset)) throw new BodyError(`the character set ${charset} is unknown. Declare UTF-8`);
-  const bytes = encodeLike(original, text, charset);
+  const encoding = encodingOf(original, charset);
+  if (!encoding) throw new BodyError(`the character set ${charset} is unknown. Declare UTF-8`);
+  // UTF-8 has every character, so it does not need the slow checks of `encodeLike`.
+  const isPlainUtf8 = encoding === 'utf-8' && !hasByteOrderMark(original) && text.isWellFormed();
+  const bytes = isPlainUtf8 ? Buffer.from(text) : encodeLike(original, text, charset);
   if (bytes) return archive ? archive.pack(bytes) : bytes;
   const lacking = [...new Set(text)].find((character) => !encodeLike(original, character, charset));
   throw new BodyError(

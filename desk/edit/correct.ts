@@ -4,8 +4,10 @@ import { isCredentialName } from '../../messages/credentials.ts';
 import { isHiddenBy } from '../../messages/fields/fields.ts';
 import type { View } from '../../messages/fields/view.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
+import { isStructured, looksLikeEvent } from '../../rabbitmq/foreign/cloud-events.ts';
 import { hasLetterCredentials } from '../fields/mask.ts';
 import { viewOfLetter } from '../fields/view.ts';
+import { messageOfLetter } from '../frameworks/message.ts';
 import type { StoredLetter } from '../letter.ts';
 import { isDeliveryCount, LETTER_HEADER } from '../read/identity.ts';
 import { isShortText } from '../send/target.ts';
@@ -45,10 +47,8 @@ function faultOfRule(kind: AnyKind, rule: Rule): string | undefined {
   const { hide = [] } = kind;
   const { field } = rule;
   const isHeader = isOfHeader(rule);
-  if (rule.action === 'rename') {
-    if (isHiddenBy(hide, field) || (isHeader && isCredentialName(nameIn(field))))
-      return `${field} is hidden, so it cannot be renamed`;
-  }
+  if (rule.action === 'rename' && (isHiddenBy(hide, field) || (isHeader && isCredentialName(nameIn(field)))))
+    return `${field} is hidden, so it cannot be renamed`;
   const fields = rule.action === 'rename' ? [field, rule.to] : [field];
   if (isHeader) return fields.map((one) => faultOfHeader(kind, one)).find(Boolean);
   const inner = fields.find((one) => hide.length > 0 && isHiddenBy(hide, one.replace(/\.[^.]*$/, '')));
@@ -87,15 +87,24 @@ function refuseUncovering(kind: AnyKind, view: View, { letter, kept }: Applied):
   if (part !== undefined) throw new BodyError(`a hidden value would become visible in ${part}`);
 }
 
+/** Whether the values that no rule names may have other paths now. If not, we can spare the second view, which is slow. */
+const mayBeReadDifferently = ({ sendsBack }: AnyKind, { letter, inHeaders }: Applied): boolean =>
+  inHeaders.length > 0 ||
+  sendsBack?.decode !== undefined ||
+  messageOfLetter(letter).wrapper !== undefined ||
+  looksLikeEvent(messageOfLetter(letter).data) ||
+  isStructured(letter);
+
 function withRules(kind: AnyKind, letter: StoredLetter, rules: readonly FieldRule[], view: View | undefined): Applied {
   const applied = apply(kind, letter, rules, { view, isBlank: false });
   if (!view || applied.letter === letter) return applied;
   const olds = [...applied.inBody.map(({ before }) => before), ...applied.inHeaders];
+  const touchesHidden = olds.some((old) => isMasked(old?.shown));
   // A text that repeats a hidden value stays masked if a rule sets that same value. We check without the new values first, so that the
   // answer cannot confirm a guess.
-  if (olds.some((old) => isMasked(old?.shown)) && rules.some(({ action }) => action === 'set'))
+  if (touchesHidden && rules.some(({ action }) => action === 'set'))
     refuseUncovering(kind, view, apply(kind, letter, rules, { view, isBlank: true }));
-  refuseUncovering(kind, view, applied);
+  if (touchesHidden || mayBeReadDifferently(kind, applied)) refuseUncovering(kind, view, applied);
   return applied;
 }
 

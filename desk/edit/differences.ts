@@ -2,9 +2,8 @@
 import { fieldsOf } from '../../messages/body.ts';
 import { hideCredentials } from '../../messages/credentials.ts';
 import { isHiddenBy } from '../../messages/fields/fields.ts';
-import { jsonTextOf } from '../../messages/fields/view.ts';
 import { HIDDEN, type Hide, hideFields } from '../../messages/hide.ts';
-import { inheritLongNumbers, parseAsWritten } from '../../messages/json.ts';
+import { parseAsWritten, writeJson } from '../../messages/json.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import { wireNameOf } from '../../rabbitmq/field-tables.ts';
 import { describeProperties } from '../../rabbitmq/foreign/headers.ts';
@@ -42,14 +41,12 @@ function withoutHiddenNames(hide: Hide | undefined, field: string, json: string)
   if (isHiddenBy(hide, field)) return JSON.stringify(HIDDEN);
   const name = nameIn(field);
   const shown = fieldsOf(hideFields(hide, parseAsWritten(`{${JSON.stringify(name)}:${json}}`)));
-  return isMasked(shown[name]) ? jsonTextOf({ data: shown[name] }) : json;
+  return isMasked(shown[name]) ? writeJson(shown[name]) : json;
 }
 
 /** The text of an object can have duplicate keys with hidden values, so only the view is safe to show. */
 const textOfNode = (node: JsonNode): string =>
-  node.shown !== undefined && (isContainer(node) || isMasked(node.shown))
-    ? jsonTextOf(inheritLongNumbers({ data: node.shown }, node.shown, () => false))
-    : write(node);
+  node.shown !== undefined && (isContainer(node) || isMasked(node.shown)) ? writeJson(node.shown) : write(node);
 
 export function differenceOfField({ hide }: AnyKind, { path, before, after }: Change): Difference {
   const field = placeOf(path.filter((step) => typeof step === 'string'));

@@ -29,7 +29,7 @@ function reimported(parts: LetterParts, change: Change, hide?: string[]) {
   return result.letter;
 }
 
-const data = (json: string) => (line: Line) => (line.data = JSON.parse(json));
+const data = (json: string) => (line: Line) => (line.data = JSON.parse(json) as unknown);
 const received = (fields: object) => (line: Line) => Object.assign(line.received, fields);
 const bodyAfter = (body: string, json: string, hide?: string[]) =>
   reimported({ body }, data(json), hide)?.body.toString();

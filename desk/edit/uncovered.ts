@@ -8,10 +8,17 @@ import { type JsonNode, typeOfNode } from './json-tree.ts';
 export const isMasked = (shown: unknown): boolean =>
   typeof shown === 'string' ? shown.includes(HIDDEN) : Object.values(fieldsOf(shown)).some(isMasked);
 
+/** A text that only has more masks does not count, because a new value can cause those, and a refusal would then confirm a guess. */
+function showsMore(before: string, after: unknown): boolean {
+  if (typeof after !== 'string') return true;
+  const seen = before.split(HIDDEN);
+  return after !== before && after.split(HIDDEN).some((part) => !seen.some((known) => known.includes(part)));
+}
+
 /** Compares two views of a value that has not changed. */
 function uncovers(before: unknown, after: unknown): boolean {
   if (after === HIDDEN) return false;
-  if (typeof before === 'string') return before.includes(HIDDEN) && after !== before;
+  if (typeof before === 'string') return before.includes(HIDDEN) && showsMore(before, after);
   return Object.entries(fieldsOf(before)).some(([name, part]) => uncovers(part, fieldsOf(after)[name]));
 }
 

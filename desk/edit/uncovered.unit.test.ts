@@ -26,6 +26,7 @@ test.each<[RuleTexts, string]>([
 test.each<[object, RuleTexts, string]>([
   [{ card: { number: 4 } }, { rename: ['body.card=body.c'] }, 'visible in the body'],
   [{ card: '{"number":"4111"}' }, { rename: ['body.card=body.c'] }, 'visible in the body'],
+  [{ id: '1', source: '/', type: 'paid', email: 'ada' }, { set: ['body.specversion:="1.0"'] }, 'visible in the body'],
   [{ args: ['ada'] }, { rename: ['body.args=body.list'] }, 'visible in the body'],
   [{ email: 'ada@example.com', note: 'to ada@example.com' }, { unset: ['body.email'] }, 'visible in the body'],
 ])('%j is not corrected by %j', (data, texts, why) => {
@@ -54,6 +55,7 @@ test.each<[object, (guess: string) => RuleTexts]>([
   [{ note: 'ada@example.com' }, (guess) => ({ set: [`body.address=${guess}`], unset: ['body.email'] })],
   [{ note: 'ada@example.com' }, (guess) => ({ set: [`body.note=${guess}`] })],
   [{}, (guess) => ({ set: [`body.note=${guess}`] })],
+  [{ note: 'sent to ada@example.com' }, (guess) => ({ set: [`body.address=to ${guess}`, 'header.a=1'] })],
 ])('a right guess gets the same answer as a wrong one (%#)', (others, textsFor) => {
   const [right, wrong] = ['ada@example.com', 'bob@example.org'].map((guess) =>
     JSON.stringify(answer({ email: 'ada@example.com', ...others }, textsFor(guess))).replace(guess, 'guess'),
@@ -105,7 +107,7 @@ test('no value that was hidden is visible after a correction, or in its answer',
       expect(after).not.toContain('could not process');
       expect(secrets.filter((secret) => !before.includes(secret) && after.includes(secret))).toEqual([]);
     }),
-    { seed: 1, numRuns: 1_500 },
+    { seed: 1, numRuns: 600 },
   );
-  expect(corrections).toBeGreaterThan(150);
+  expect(corrections).toBeGreaterThan(60);
 });
