@@ -3,7 +3,6 @@
 // consumers such as Celery publish retries to a delivery's exchange, possibly days later.
 import { hash } from 'node:crypto';
 import type { Channel } from 'amqplib';
-import type { Survey } from './survey.ts';
 
 export interface RedriveExchange {
   name: string;
@@ -48,8 +47,14 @@ export function stemOf(name: string): string | undefined {
   return FOR_FAILURES.test(suffix) ? stem : undefined;
 }
 
+/** The part of a survey that `siblingsOf` needs. The survey itself depends on this file. */
+interface Surveyed {
+  exchanges: ReadonlyMap<string, unknown>;
+  queues: ReadonlyMap<string, { deadLettering?: { exchange: string } | undefined }>;
+}
+
 /** Lists the exchanges whose names a service may derive for its retries and failures. The broker itself uses the queue's dead-letter exchange. */
-export function siblingsOf({ exchanges, queues }: Survey, exchange: string, queue: string): string[] {
+export function siblingsOf({ exchanges, queues }: Surveyed, exchange: string, queue: string): string[] {
   const own = queues.get(queue)?.deadLettering?.exchange;
   return [...exchanges.keys()].filter(
     (name) => name !== own && isDerivedFrom(name, exchange) && FOR_FAILURES.test(name.replace(exchange, '')),

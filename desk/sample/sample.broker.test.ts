@@ -40,7 +40,10 @@ beforeAll(async () => {
       billing: { queues: ['billing*'], operators: ['billing-devs'] },
       mail: { queues: ['mail*'], operators: ['mail-devs'] },
     },
-    kinds: [deadLettersOf(DEAD_LETTERS, { watch: '0s', hide: ['plan'] })],
+    kinds: [
+      deadLettersOf(DEAD_LETTERS, { watch: '0s', hide: ['plan'] }),
+      deadLettersOf('long.dlq', { retries: { attempts: 2, delays: ['1h'] } }),
+    ],
     prepare: () => Promise.resolve({ DESK_READING: 'private' }),
   });
   vhost = new URL(system.env.RABBITMQ_URL).pathname.slice(1);
@@ -138,6 +141,36 @@ test('a sample finds the cause without a hidden field, and the service gets each
   await untilSamples('billing', 0);
   const audit = await system.pool.query(`select detail, queues from ingestion.audit where action = 'sample'`);
   expect(audit.rows).toEqual([{ detail: { seconds: 60 }, queues: ['billing'] }]);
+});
+
+test('retrying letters are explained and charted, and the suggested command takes them', async () => {
+  const { channel } = system;
+  const queue = 'billing.held';
+  await channel.assertExchange(queue, 'topic');
+  await channel.assertQueue(queue, { deadLetterExchange: '', deadLetterRoutingKey: 'long.dlq' });
+  for (const key of ['order.*', 'spare']) await channel.bindQueue(queue, queue, key);
+  await channel.consume(queue, (delivery) => {
+    if (delivery?.fields.routingKey === 'order.refunded') channel.reject(delivery, false);
+    else if (delivery) channel.ack(delivery);
+  });
+  async function publishUntil(retrying: number) {
+    for (let n = 0; n < 200; n += 1)
+      channel.publish(queue, n % 4 === 0 ? 'order.refunded' : 'order.paid', Buffer.from('{}'), {
+        messageId: randomUUID(),
+      });
+    await eventually(async () => expect(await system.get(`/v0/queue?name=${queue}`)).toMatchObject({ retrying }));
+  }
+  await publishUntil(50);
+  const printing = explain({ queue, sample: 60_000 });
+  await untilSamples(queue, 2);
+  await publishUntil(100);
+  await channel.unbindQueue(queue, queue, 'spare');
+  const text = await printing;
+  expect(text).toMatch(/^0 dead and 100 retrying letters, compared with .*a sample of \d+ live messages/);
+  expect(text).toContain(`redrive --queue ${queue} --state dead,retrying --where key=order.refunded`);
+  expect(await explain({ queue, state: 'dead' })).toBe('No dead letter matches.\n');
+  const { bars } = (await system.get(`/v0/queue/deaths?name=${queue}`)) as { bars: { retrying: number }[] };
+  expect(bars.reduce((sum, { retrying }) => sum + retrying, 0)).toBe(100);
 });
 
 test('the headers that a service adds when it parks a message are not a cause', async () => {
