@@ -13,6 +13,7 @@ import { grants } from './grants.ts';
 import { importQueue } from './import-queue.ts';
 import { init } from './init.ts';
 import { kafkaRelay } from './kafka-relay.ts';
+import { known } from './known.ts';
 import { groups, lanes } from './lanes.ts';
 import { libraries } from './libraries.ts';
 import { logs } from './logs.ts';
@@ -35,7 +36,7 @@ import { web } from './web.ts';
 /** The help and the reference show these groups, with the everyday commands first. */
 export const GROUPS = {
   'On your machine': [init, start, stop, logs, clean],
-  'On call': [status, deadLetters, retries, operations, lanes, groups, messages, schedules, erase, audit],
+  'On call': [status, deadLetters, retries, known, operations, lanes, groups, messages, schedules, erase, audit],
   Processes: [consumer, web, desk, source, kafkaRelay],
   'Tables and queues': [attach, detach, verify, republish, balance, retire, importQueue],
   Administration: [doctor, migrate, grants, notify, deskUser, token, recovery, libraries],

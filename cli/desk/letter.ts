@@ -89,7 +89,8 @@ export function forecastIn({
 export const FATE_NAMES = { not_sent: 'not sent', unknown: 'fate unknown', given_back: 'given back' };
 
 /** Our own reasons, which are separate from the service's error. */
-export const factFields = ({ not_retried: notRetried, fate }: LetterDetails): Parameters<typeof fields>[0] => [
+export const factFields = ({ not_retried: notRetried, fate, known }: LetterDetails): Parameters<typeof fields>[0] => [
+  ['known cause', known && `${known.note} (${known.id.slice(0, 8)})`],
   ['not retried', notRetried?.why],
   ...(fate ? [[FATE_NAMES[fate.state], fate.why ?? SEND_STATES.given_back] as const] : []),
 ];

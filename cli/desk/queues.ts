@@ -24,10 +24,11 @@ export const QUEUE_COLUMNS: Column<Queue>[] = [
   { title: 'consumers', of: ({ consumers }) => consumers, isRight: true },
   {
     title: 'why',
-    of: ({ deaths, unknown_fates: unknown, hazards, retry_state: state, retry_control: control }) =>
+    of: ({ deaths, known, unknown_fates: unknown, hazards, retry_state: state, retry_control: control }) =>
       [
         ...(control ? [`retries ${state}`] : []),
         ...deaths.map(({ death, count }) => `${DEATHS[death]} ${number(count)}`),
+        ...(known ? [`known ${number(known)}`] : []),
         ...(unknown ? [`fate unknown ${number(unknown)}`] : []),
         ...hazards.flatMap(({ verdict, text }) => (verdict === 'go on' ? [] : text)),
       ].join(', '),

@@ -15,4 +15,5 @@ export const FUNCTION_VERSIONS: readonly string[] = [
   'c3a990b205ef52b3',
   '5223e25d04dd9290',
   '56a884561098f17a',
+  '952d151a61d6462e',
 ];

@@ -3,6 +3,7 @@ import { createReadiness } from '../../rabbitmq/foreign/readiness.ts';
 import { queuesToRead } from '../../rabbitmq/foreign/served.ts';
 import { createTasks } from '../../runtime/tasks.ts';
 import type { DeskContext } from '../context.ts';
+import { endedCausesTask } from '../known/cleanup.ts';
 import { watcherOf } from '../watch/watcher.ts';
 import { consumeNamedQueue } from './named-queue.ts';
 import { consumeVirtualHosts } from './virtual-hosts.ts';
@@ -17,6 +18,7 @@ export async function readDeadLetterQueues(
   const { reporterOf, setFailing } = createReadiness(sources, context.registry, onState);
   const watchers = createTasks(context.logger);
   for (const read of readings) watchers.start(watcherOf(read, read.tallies, context));
+  watchers.start(endedCausesTask(context));
   await Promise.all(
     readings.map((read) => {
       const onProblem = reporterOf(read.queue.source);

@@ -9,6 +9,7 @@ import { DEATH, type LetterDeath, markDead, retryLetter } from '../../db/destina
 import { type Database, inTransaction, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
 import { escapeUnicode } from '../../messages/failure.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
+import { applyKnownCauses } from '../known/apply.ts';
 import type { StoredLetter } from '../letter.ts';
 import { likelyQueueOf } from '../send/target.ts';
 import { writeFields } from './fields.ts';
@@ -120,6 +121,7 @@ export async function insertLetters(
         kind,
         inserted.map(({ letter }) => letter),
       );
+      await applyKnownCauses(client, kind, inserted, { haveDiedBefore: false });
       await beforeCommit(client, inserted);
       return inserted;
     }),
@@ -177,6 +179,7 @@ export async function updateLetters(pool: Pool, kind: AnyKind, deaths: readonly 
         kind,
         stored.map(({ letter }) => letter),
       );
+      await applyKnownCauses(client, kind, stored, { haveDiedBefore: true });
       return stored;
     }),
   );

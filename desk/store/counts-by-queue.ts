@@ -2,10 +2,13 @@
 import type { ForeignDeath } from '../../messages/foreign-death.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { fateOf } from '../../db/destination/dead-letters/fates.ts';
+import { IS_KNOWN } from '../../db/destination/dead-letters/known.ts';
 import { IS_GIVEN_BACK, IS_SET_ASIDE } from '../../db/destination/dead-letters/letters-sql.ts';
 
 export interface DeadInQueue extends ForeignDeath {
   letters: number;
+  /** How many of them have a known cause. */
+  known: number;
   firstDiedAt: Date;
   lastDiedAt: Date;
 }
@@ -13,20 +16,21 @@ export interface DeadInQueue extends ForeignDeath {
 export const countDeadByQueue = (pool: Pool): Promise<DeadInQueue[]> =>
   rowsOf(
     pool,
-    `select died_in as queue, died_of as death, count(*)::int as letters, min(died_at) as "firstDiedAt", max(died_at) as "lastDiedAt"
-       from ingestion.messages where died_at is not null and died_in is not null and state = 'dead' group by 1, 2`,
+    `select died_in as queue, died_of as death, count(*)::int as letters, min(died_at) as "firstDiedAt", max(died_at) as "lastDiedAt",
+            count(*) filter (where ${IS_KNOWN})::int as known
+       from ingestion.messages m where died_at is not null and died_in is not null and state = 'dead' group by 1, 2`,
   );
 
 export interface DeadFromSource {
   dead: number;
-  /** How many of them lack a record of a death, both from RabbitMQ and from a framework. */
+  /** How many of them lack a record of a death, both from RabbitMQ and from a framework, and are not known. */
   neverDied: number;
 }
 
 export async function countDeadBySource(pool: Pool): Promise<Map<string, DeadFromSource>> {
   const rows = await rowsOf<DeadFromSource & { source: string }>(
     pool,
-    `select source, count(*)::int as dead, count(*) filter (where died_of = 'unknown')::int as "neverDied" from ingestion.messages
+    `select source, count(*)::int as dead, count(*) filter (where died_of = 'unknown' and not ${IS_KNOWN})::int as "neverDied" from ingestion.messages m
       where died_at is not null and died_in is not null and state = 'dead' group by 1`,
   );
   return new Map(rows.map(({ source, ...counts }) => [source, counts]));

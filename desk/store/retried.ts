@@ -1,4 +1,5 @@
 // Reads the recent retries to a queue, from which the brake and `status` judge its service.
+import { isKnown } from '../../db/destination/dead-letters/known.ts';
 import { IS_UNSENT, NO_OPERATION, OPERATION } from '../../db/destination/dead-letters/letters-sql.ts';
 import { type Database, rowsOf } from '../../db/pool.ts';
 import { SINCE_RECENT } from './lookalikes.ts';
@@ -18,19 +19,19 @@ const RETRY_COUNTS = `
                  seems_republished is null and (state = 'not_seen_again'
                    or state = 'watching' and delivered_at + $3::float8 * interval '1 ms' <= q.read_until) as has_survived
             from ingestion.letter_sends s left join ingestion.queues q on q.id = s.dead_letter_queue
-           where queue = $1 and ${IS_RETRY} and ${TIME} > now() - $2::float8 * interval '1 ms'
+           where queue = $1 and ${IS_RETRY} and ${TIME} > now() - $2::float8 * interval '1 ms' and not ($4 and ${isKnown('s.message_id')})
            order by message_id, cycle desc) last_retries`;
 
 /**
  * Judges each letter by its last retry within `window` milliseconds. A retry has survived if its watch has ended, or if the watermark is
- * `grace` milliseconds past its delivery.
+ * `grace` milliseconds past its delivery. Known letters load a service like any others, so only `status` passes `skipsKnown`.
  */
 export async function countRetries(
   database: Database,
   queueId: number,
-  { window, grace }: { window: number; grace: number },
+  { window, grace, skipsKnown = false }: { window: number; grace: number; skipsKnown?: boolean },
 ): Promise<RetryCounts> {
-  const [counts] = await rowsOf<RetryCounts>(database, RETRY_COUNTS, [queueId, window, grace]);
+  const [counts] = await rowsOf<RetryCounts>(database, RETRY_COUNTS, [queueId, window, grace, skipsKnown]);
   return counts as RetryCounts;
 }
 
@@ -43,7 +44,7 @@ export type RetriedQueue = RetryCounts & {
   isEndless: boolean;
 };
 
-const retriesOfQueue = `ingestion.letter_sends where queue = q.id and ${IS_RETRY}`;
+const retriesOfQueue = `ingestion.letter_sends r where queue = q.id and ${IS_RETRY} and not ${isKnown('r.message_id')}`;
 
 const QUEUES = `
   select q.id, q.kind, q.name as queue, latest.has_waiting as "hasWaiting",
@@ -59,12 +60,16 @@ const QUEUES = `
        from (select message_id, cycle, state = 'died_again' or seems_republished is true as came_back
                from ${retriesOfQueue} order by ${TIME} desc limit 200) s) latest`;
 
-/** Lists the queues that have recently had retries. */
+/** Lists the queues that have recently had retries. The retries of known letters do not count. */
 export async function readRetriedQueues(database: Database, window: number, grace: number): Promise<RetriedQueue[]> {
   const rows = await rowsOf<Omit<RetriedQueue, keyof RetryCounts> & { id: number }>(database, QUEUES);
   const queues: RetriedQueue[] = [];
   for (const { id, ...row } of rows)
-    queues.push({ ...row, queue: decodeQueue(row.queue), ...(await countRetries(database, id, { window, grace })) });
+    queues.push({
+      ...row,
+      queue: decodeQueue(row.queue),
+      ...(await countRetries(database, id, { window, grace, skipsKnown: true })),
+    });
   return queues;
 }
 

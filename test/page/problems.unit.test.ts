@@ -135,6 +135,22 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     },
     { unknownFates: undefined },
   ],
+  known_escalated: [
+    'problem',
+    'known_escalated:3f2a9c1e',
+    {
+      known: {
+        letters: [],
+        escalated: [
+          {
+            ...{ id: '3f2a9c1e', note: DETAIL, queues: ['mail'], kinds: ['people'] },
+            ...{ since: new Date(EARLIER), limit: '20/h', lastHour: 500, usualRate: 2 },
+          },
+        ],
+      },
+    },
+    { known: undefined },
+  ],
   harmful_policy: ['problem', 'harmful_policy', { policyLosses: [DETAIL] }, { policyLosses: undefined }],
   unbalanced: [
     'problem',

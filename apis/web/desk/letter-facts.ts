@@ -24,16 +24,21 @@ export const FactFields = Type.Partial(
       },
       { description: "Set if the last send of another program's letter has ended without another death." },
     ),
+    known: Type.Object(
+      { id: Type.String(), note: Type.String() },
+      { description: 'The known cause that keeps this letter from notifying, and from counting as a problem.' },
+    ),
     times_sent: Type.Integer({ description: "How often another program's letter was retried or redriven." }),
   }),
 );
 
 export function shownFacts(facts: LetterFacts | null): Static<typeof FactFields> {
   if (!facts) return {};
-  const { notRetried: code, fate, timesSent } = facts;
+  const { notRetried: code, fate, timesSent, known } = facts;
   return {
     ...(code && { not_retried: { code, why: WHY_NOT_RETRIED[code] } }),
     ...(fate && { fate }),
-    times_sent: timesSent,
+    ...(known && { known }),
+    ...(timesSent !== undefined && { times_sent: timesSent }),
   };
 }

@@ -71,6 +71,7 @@ const seriesOf = (queue: string, dead: number) => ({
   labels: { vhost: '/', queue },
   dead,
   retrying: 0,
+  known: 0,
   firstDiedAt: 0,
   seenAt: 0,
 });

@@ -21,6 +21,8 @@ interface Series {
   labels: { vhost: string; queue: string; team?: string };
   dead: number;
   retrying: number;
+  /** The dead and retrying letters that have a known cause. The other fields leave them out. */
+  known: number;
   /** In epoch milliseconds, like `seenAt`. Infinity if no letter is dead. */
   firstDiedAt: number;
   /** When the queue last had letters. */
@@ -28,12 +30,13 @@ interface Series {
 }
 
 const keyOf = ({ labels }: Series): string => JSON.stringify([labels.vhost, labels.queue, labels.team]);
-const sizeOf = ({ dead, retrying }: Series): number => dead + retrying;
+const sizeOf = ({ dead, retrying, known }: Series): number => dead + retrying + known;
 
 const add = (one: Series, other: Series): Series => ({
   labels: one.labels,
   dead: one.dead + other.dead,
   retrying: one.retrying + other.retrying,
+  known: one.known + other.known,
   firstDiedAt: Math.min(one.firstDiedAt, other.firstDiedAt),
   seenAt: Math.max(one.seenAt, other.seenAt),
 });
@@ -42,7 +45,7 @@ const add = (one: Series, other: Series): Series => ({
 export function nextSeries(before: readonly Series[], found: readonly Series[], now: number): Series[] {
   const emptied = before
     .filter(({ seenAt }) => now - seenAt < ZERO_FOR)
-    .map((one) => ({ ...one, dead: 0, retrying: 0, firstDiedAt: Infinity }));
+    .map((one) => ({ ...one, dead: 0, retrying: 0, known: 0, firstDiedAt: Infinity }));
   const merge = (all: readonly Series[]) => groupedBy(all, keyOf).map(([, same]) => same.reduce(add));
   const ranked = merge([...emptied, ...found]).toSorted((a, b) => sizeOf(b) - sizeOf(a));
   return merge(ranked.map((one, n) => (n < MAX_QUEUES ? one : { ...one, labels: OTHER_QUEUES })));
@@ -64,6 +67,10 @@ export function exportQueues(
       'storefront_queue_retrying_letters',
       'Letters that died in a queue of another program, and wait for an automatic retry or for its outcome.',
     ),
+    known: gauge(
+      'storefront_queue_known_letters',
+      'Dead and retrying letters of a queue that have a known cause, if it has any. The other gauges of the queue leave them out.',
+    ),
     oldest: gauge(
       'storefront_queue_oldest_dead_letter_seconds',
       'How long the oldest dead letter of a queue has been dead, or 0.',
@@ -76,10 +83,12 @@ export function exportQueues(
     const counts = await countLettersByQueue(pool, foreignKinds);
     const now = Date.now();
     const { teamsOf } = await guard.readOwnership();
-    const found = counts.flatMap(({ queue, kind, dead, retrying, firstDiedAt }): Series[] => {
+    const found = counts.flatMap(({ queue, kind, isKnown, dead, retrying, firstDiedAt }): Series[] => {
       const { name, virtualHost } = addressOf(queue, [kind]);
       const teams = teamsOf(queue);
-      const values = { dead, retrying, firstDiedAt: firstDiedAt?.getTime() ?? Infinity, seenAt: now };
+      const values = isKnown
+        ? { dead: 0, retrying: 0, known: dead + retrying, firstDiedAt: Infinity, seenAt: now }
+        : { dead, retrying, known: 0, firstDiedAt: firstDiedAt?.getTime() ?? Infinity, seenAt: now };
       const labels = { vhost: virtualHost, queue: name };
       if (teams.length === 0) return [{ labels, ...values }];
       return teams.map((team) => ({ labels: { ...labels, team }, ...values }));
@@ -95,9 +104,10 @@ export function exportQueues(
       logFailure(logger, { err }, 'the letters of the queues could not be counted'),
     );
     for (const one of Object.values(gauges)) one.reset();
-    for (const { labels, dead, retrying, firstDiedAt } of series) {
+    for (const { labels, dead, retrying, known, firstDiedAt } of series) {
       gauges.dead.set(labels, dead);
       gauges.retrying.set(labels, retrying);
+      if (known > 0) gauges.known.set(labels, known);
       gauges.oldest.set(labels, Math.max(0, Date.now() - firstDiedAt) / 1000);
     }
   });

@@ -4,10 +4,10 @@ import type { Access } from '../../../desk/teams/access.ts';
 import type { Ownership } from '../../../desk/teams/ownership.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { queuesOf } from '../../../rabbitmq/foreign/queue.ts';
-import { sumOf } from '../by-kind.ts';
 import type { Facts } from '../status/facts.ts';
 import { notesOfQueues } from '../status/hazards.ts';
 import { judge } from '../status/judge.ts';
+import { notesOfKnown } from '../status/known-causes.ts';
 import { findProblems } from '../status/problems.ts';
 import type { Finding, ProblemType } from '../status/rule.ts';
 import type { Overview } from '../status/schema.ts';
@@ -57,6 +57,7 @@ export function overviewOfQueues(facts: Facts, view: QueueView, { kinds, access,
     if (OF_LANE.includes(type)) return isOfOwnKind ? found : undefined;
     if (ofPatterns.some((name) => name === queue)) return isOfOwnKind ? withoutDetail : undefined;
     if (operation !== undefined) return isOwnOperation(operation) ? found : undefined;
+    if (type === 'known_escalated') return found.queues?.[member ? 'every' : 'some'](access.has) ? found : undefined;
     if (type === 'unbalanced')
       return view.deadLetterQueues.some((one) => one.source === source && !one.isShared) ? found : undefined;
     if (queue === undefined) return undefined;
@@ -65,12 +66,13 @@ export function overviewOfQueues(facts: Facts, view: QueueView, { kinds, access,
     return deadLetterQueue?.isShared ? { ...found, detail: `${ASK_GLOBAL_USER}.` } : deadLetterQueue && found;
   }
 
-  const dead = sumOf(view.queues, 'dead');
+  const dead = view.queues.reduce((sum, one) => sum + one.dead - (one.known ?? 0), 0);
   const ofLetters: Finding[] = dead > 0 ? [{ type: 'dead_letters', kinds: [], count: dead }] : [];
   const found = findProblems(facts).flatMap((one) => narrow(one) ?? []);
-  const notes = notesOfQueues(facts, (queue = '') =>
+  const hazards = notesOfQueues(facts, (queue = '') =>
     read.has(queue) ? !read.get(queue)?.isShared : queue !== '' && access.has(queue),
   );
+  const notes = [...hazards, ...notesOfKnown(facts, access.has)];
   return {
     as_of: facts.now.toISOString(),
     ...judge([...found, ...ofLetters]),

@@ -89,9 +89,11 @@ export function createQueueLister(
       const deaths = (deadIn.get(queue) ?? []).toSorted((a, b) => b.letters - a.letters);
       const times = deaths.flatMap((one) => [one.firstDiedAt.toISOString(), one.lastDiedAt.toISOString()]).sort();
       const unknown = unknownFates.find((one) => one.queue === queue);
+      const known = sumOf(deaths, 'known');
       const figures = {
         ...{ queue, dead_letter_queues: deadLetterQueues, consumers, backlog, retrying },
         dead: sumOf(deaths, 'letters'),
+        ...(known > 0 && { known }),
         ...(unknown && { unknown_fates: unknown.letters }),
         deaths: deaths.map(({ death, letters }) => ({ death, count: letters })),
         first_died_at: times[0] ?? null,

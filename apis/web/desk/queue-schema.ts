@@ -19,6 +19,7 @@ const Queue = named('Queue', {
   ),
   dead_letter_queues: Type.Array(Type.String(), { description: 'Where it dead-letters to. Empty if unknown.' }),
   dead: Type.Integer(),
+  known: Type.Optional(Type.Integer({ description: 'The part of `dead` that has a known cause. Missing if 0.' })),
   unknown_fates: Type.Optional(
     Type.Integer({ description: 'The part of `dead` whose next death we could have missed. Missing if 0.' }),
   ),

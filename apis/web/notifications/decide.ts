@@ -1,17 +1,32 @@
 // Decides which notifications to send, by comparing the current problems with a channel's tracked state.
+import type { LettersLeft } from '../../../desk/store/queue-counts.ts';
 import type { Absence } from '../status/rule.ts';
+import { type Pace, paceAfter, paceAfterReport, type Surge, surgeOf } from './pace.ts';
 import type { StoredProblem } from './select.ts';
+
+/** A cause has come back in this queue after a redrive without a failure. */
+export type Comeback = Record<'queue' | 'redriven_at', string>;
+
+/** `escalation` and `regressions` say why a digest has not waited. `left` is set once a problem of some queues is over. */
+export type Trouble = StoredProblem & {
+  new?: number;
+  escalation?: Surge;
+  regressions?: Comeback[];
+  left?: LettersLeft;
+};
 
 /** Reports that problems of one type are open or resolved. It is stored in the database in this shape until it is sent. */
 export interface Notification {
   type: StoredProblem['type'];
   status: 'open' | 'over';
   /** The problems to list, sorted by `new`, which is the number of dead letters that were not reported before. */
-  troubles: (StoredProblem & { new?: number })[];
+  troubles: Trouble[];
   /** The number of problems that are not listed. */
   more: number;
   /** The total number of new dead letters, including those with unlisted causes. */
   letters: number;
+  /** The letters that are left in the queues of all its problems. */
+  left?: LettersLeft;
 }
 
 /** All durations are in milliseconds. */
@@ -44,6 +59,12 @@ export interface Tracked {
    */
   pending: { count: number; since: number; grewAt: number; isBacklog: boolean } | null;
   goneSince: number | null;
+  /** The other fields are only set for dead letters. */
+  pace?: Pace | undefined;
+  /** The latest regression in each queue. */
+  regressions?: (Comeback & { isReported: boolean })[] | undefined;
+  /** The queues whose letters have been reported. */
+  diedIn?: string[] | undefined;
 }
 
 interface Observation {
@@ -54,7 +75,7 @@ interface Observation {
    * `recent` counts the messages that are known to have died since the previous observation. `returned` counts those that a redrive has
    * put back since then, although they have not died again.
    */
-  found: readonly { problem: StoredProblem; recent?: number; returned?: number }[];
+  found: readonly { problem: StoredProblem; recent?: number; returned?: number; regressions?: Comeback[] }[];
   absenceOf: (problem: StoredProblem) => Absence;
 }
 
@@ -89,8 +110,8 @@ export function decide(
     const merge = (groups: Tracked[][]) =>
       groups.length < 2 || NEVER_COMBINED.includes(type) ? groups : [groups.flat()];
     for (const group of merge(groupsToOpen(ofType, present, now, timing))) {
-      notifications.push(notificationOf(type, 'open', group));
-      for (const one of group) after.set(one.problem.key, { ...one, isOpen: true, reportedAt: now, pending: null });
+      notifications.push(notificationOf(type, 'open', group, (one) => reasonsOf(one, now, timing)));
+      for (const one of group) after.set(one.problem.key, reported(one, now, timing));
     }
     for (const group of merge(groupsToClose(ofType, now, timing))) {
       notifications.push(notificationOf(type, 'over', group));
@@ -103,6 +124,7 @@ export function decide(
 /** The recipients of these types get one notification for each problem. */
 const NEVER_COMBINED: readonly StoredProblem['type'][] = [
   'dead_letters',
+  'known_escalated',
   'lane_held',
   'groups_blocked',
   'table_stopped',
@@ -112,10 +134,41 @@ const NEVER_COMBINED: readonly StoredProblem['type'][] = [
   'differences',
 ];
 
+const reported = (tracked: Tracked, now: number, timing: Timing): Tracked => ({
+  ...tracked,
+  isOpen: true,
+  reportedAt: now,
+  pending: null,
+  ...(tracked.pace && { pace: paceAfterReport(tracked.pace, !mayReport(tracked, now, timing)) }),
+  ...(tracked.regressions && { regressions: tracked.regressions.map((one) => ({ ...one, isReported: true })) }),
+});
+
+type Reasons = Pick<Trouble, 'escalation' | 'regressions'>;
+
+/** Says why a digest must not wait. A surge only matters while the cause has to wait after its last digest. */
+function reasonsOf(tracked: Tracked, now: number, timing: Timing): Reasons {
+  const escalation = tracked.pace && !mayReport(tracked, now, timing) ? surgeOf(tracked.pace) : undefined;
+  const regressions = (tracked.regressions ?? []).flatMap(({ isReported, ...one }) => (isReported ? [] : one));
+  return { ...(escalation && { escalation }), ...(regressions.length > 0 && { regressions }) };
+}
+
+/** An operator has asked to hear about the escalation of a known cause, which cannot resolve itself. */
+const isUrgent = (tracked: Tracked, now: number, timing: Timing): boolean =>
+  tracked.problem.type === 'known_escalated' || Object.keys(reasonsOf(tracked, now, timing)).length > 0;
+
+/** Adds the regressions that a check has found. Each replaces an earlier one in its queue. */
+function regressionsAfter(before: Tracked['regressions'] = [], found: readonly Comeback[]) {
+  const fresh = found.filter(
+    (one) => !before.some((old) => old.queue === one.queue && old.redriven_at === one.redriven_at),
+  );
+  const kept = before.filter((old) => !fresh.some(({ queue }) => queue === old.queue));
+  return [...kept, ...fresh.map((one) => ({ ...one, isReported: false }))];
+}
+
 const sizeOf = (problem: StoredProblem): number => (problem.type === 'dead_letters' ? problem.count : 1);
 
 function trackFound(
-  { problem, recent = 0, returned = 0 }: Observation['found'][number],
+  { problem, recent = 0, returned = 0, regressions = [] }: Observation['found'][number],
   before: ReadonlyMap<string, Tracked>,
   { now, isFirst }: Observation,
 ): Tracked {
@@ -135,7 +188,11 @@ function trackFound(
   const count = Math.min(sizeOf(problem), (pending?.count ?? 0) + gained);
   const begun = pending ?? { since: now, grewAt: now, isBacklog: isFirst };
   const next = count === 0 ? null : { ...begun, count, ...(gained > 0 && { grewAt: now }) };
-  return { problem, isOpen, reportedAt, pending: next, goneSince: null };
+  const tracked = { ...known, problem, isOpen, reportedAt, pending: next, goneSince: null };
+  if (problem.type !== 'dead_letters') return tracked;
+  // The letters that are older than the channel say nothing about the pace of their cause.
+  const pace = paceAfter(known?.pace, isFirst ? 0 : gained, now);
+  return { ...tracked, pace, regressions: regressionsAfter(known?.regressions, regressions) };
 }
 
 /** Updates a tracked problem that the latest check did not find. Returns undefined if it can be forgotten. */
@@ -145,7 +202,8 @@ function trackAbsent(tracked: Tracked, absence: Absence, now: number, timing: Ti
   if (absence === 'unchecked' && tracked.goneSince === null) return tracked;
   // Keep tracking a resolved problem until its cooldown ends, so that flapping cannot flood the channel.
   if (!tracked.isOpen && mayReport(tracked, now, timing)) return undefined;
-  return { ...tracked, pending: null, goneSince: tracked.goneSince ?? now };
+  const regressions = tracked.regressions?.filter(({ isReported }) => isReported);
+  return { ...tracked, ...(regressions && { regressions }), pending: null, goneSince: tracked.goneSince ?? now };
 }
 
 const mayReport = ({ problem, reportedAt }: Tracked, now: number, { every }: Timing): boolean =>
@@ -159,9 +217,12 @@ function groupsToOpen(
   now: number,
   timing: Timing,
 ): Tracked[][] {
-  const waiting = all.filter((one) => one.pending && present.has(one) && mayReport(one, now, timing));
-  const hasWaited = ({ problem, pending }: Tracked) =>
-    now - (pending?.since ?? now) >= (problem.type === 'dead_letters' ? timing.gather : timing.steady);
+  const waiting = all.filter(
+    (one) => one.pending && present.has(one) && (mayReport(one, now, timing) || isUrgent(one, now, timing)),
+  );
+  const hasWaited = (one: Tracked) =>
+    isUrgent(one, now, timing) ||
+    now - (one.pending?.since ?? now) >= (one.problem.type === 'dead_letters' ? timing.gather : timing.steady);
   const isDue = (one: Tracked) =>
     hasWaited(one) || (one.problem.type === 'dead_letters' && now - (one.pending?.grewAt ?? now) >= timing.quiet);
   const reportedWithin = (time: number) =>
@@ -188,9 +249,13 @@ function notificationOf(
   type: StoredProblem['type'],
   status: Notification['status'],
   group: readonly Tracked[],
+  explain: (tracked: Tracked) => Reasons = () => ({}),
 ): Notification {
   const all = group
-    .map(({ problem, pending }) => ({ problem, letters: type === 'dead_letters' ? (pending?.count ?? 0) : 0 }))
+    .map((one) => ({
+      problem: { ...one.problem, ...explain(one) },
+      letters: type === 'dead_letters' ? (one.pending?.count ?? 0) : 0,
+    }))
     .toSorted((a, b) => b.letters - a.letters || a.problem.key.localeCompare(b.problem.key));
   const listed = all.filter(({ problem }) => problem.key !== OTHER_CAUSES).slice(0, MAX_LISTED);
   // Count the problems. The `OTHER_CAUSES` entry combines many causes, and we don't know how many of them have new dead letters. So count

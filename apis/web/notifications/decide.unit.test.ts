@@ -104,3 +104,41 @@ test('a problem that can rarely be checked is over after one check without it', 
     [530, 'over', 0],
   ]);
 });
+
+test('a reported cause speaks up at once when it gets far more letters', () => {
+  const { log, sent } = simulate(600, (s) => (s < 5 ? [] : [letters('a', s < 300 ? 5 : 505)]));
+  expect(log).toEqual([
+    [20, 'open', 5],
+    [300, 'open', 500],
+  ]);
+  expect(sent[1]?.troubles).toMatchObject([{ escalation: { last_minute: 500, usual_per_minute: 1 } }]);
+});
+
+test('an old backlog does not hide a surge, and a few more letters are not one', () => {
+  expect(simulate(200, (s) => [letters('a', s < 60 ? 1_000 : 1_500)]).log).toEqual([
+    [15, 'open', 1_000],
+    [60, 'open', 500],
+  ]);
+  expect(simulate(200, (s) => [letters('a', s < 60 ? 1 : 21)]).log).toEqual([[15, 'open', 1]]);
+});
+
+test('each further early digest needs another tenfold', () => {
+  const countAt = (s: number) => (s < 100 ? 1 : s < 200 ? 31 : s < 300 ? 231 : s < 400 ? 5_231 : 25_231);
+  expect(simulate(800, (s) => [letters('a', countAt(s))]).log).toEqual([
+    [15, 'open', 1],
+    [100, 'open', 30],
+    [300, 'open', 5_200],
+  ]);
+});
+
+test('a regression is reported at once, and only once', () => {
+  const regressions = [{ queue: 'mail', redriven_at: '2026-01-31T12:00:00.000Z' }];
+  let tracked = new Map<string, Tracked>();
+  const sent = [1, 2].flatMap((count) => {
+    const found = [{ problem: letters('a', count), regressions }];
+    const result = decide(tracked, { now: count, isFirst: false, found, absenceOf: () => 'over' }, timingOf(900_000));
+    tracked = result.after;
+    return result.notifications;
+  });
+  expect(sent).toMatchObject([{ troubles: [{ new: 1, regressions }] }]);
+});

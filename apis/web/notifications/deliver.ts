@@ -3,6 +3,8 @@ import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import { EVERYTHING } from '../../../db/destination/dead-letters/scope.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import { readVirtualHostNames } from '../../../desk/store/origins.ts';
+import { findTopRetryError } from '../../../desk/store/queue-counts.ts';
+import type { Where } from '../../../messages/fields/where.ts';
 import {
   type Leased,
   leaseNotification,
@@ -11,7 +13,7 @@ import {
 } from '../../../db/destination/notifications/outbox.ts';
 import { findExample } from '../../../db/destination/notifications/problems.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { isForeign, type Kinds, namesFor } from '../../../messages/message-kind.ts';
+import { isForeign, type Kinds, namesFor, namesOfForeign } from '../../../messages/message-kind.ts';
 import { backoffDelay, inTime, unlessAborted } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
@@ -109,15 +111,15 @@ function releaseOf(posted: Posted, { failures, rejections }: Queued): Release {
   };
 }
 
-/** Resolves with the fields of the largest group, without their values. The notification must not wait long for them, or fail with them. */
-async function findCommonFields(
+/** Resolves with the conditions of the largest group. The notification must not wait long for them, or fail with them. */
+async function findCommon(
   selection: Selection,
   { pool, kinds, logger }: Pick<DeliveryContext, 'pool' | 'kinds' | 'logger'>,
-): Promise<string[] | undefined> {
+): Promise<Where[] | undefined> {
   const signal = AbortSignal.timeout(EXPLANATION_TIMEOUT);
   try {
     const group = await unlessAborted(findLargestGroup(selection, { pool, kinds, signal }), signal);
-    return group && [...new Set(group.where.map(({ field }) => field))];
+    return group && [...group.where];
   } catch (err) {
     logger.warn({ err }, 'a notification lacks what its dead letters have in common');
     return undefined;
@@ -139,16 +141,24 @@ async function readDetails(
   { type, status, troubles }: Notification,
 ): Promise<Details> {
   if (status === 'over') return new Map();
-  if (type !== 'dead_letters')
+  if (type !== 'dead_letters' && type !== 'service_failing')
     return new Map((await checkHealth()).found.map(({ problem, detail }) => [problem.key, { detail }]));
   if ((await masking?.isDone()) === false) return new Map();
+  if (type === 'service_failing') {
+    const described = troubles.map(async ({ key, queue = '' }) => {
+      const filter = { state: 'retrying', queue, known: false } as const;
+      const common = await findCommon({ scope: [queue], filter }, { pool, kinds, logger });
+      return [key, { common, detail: await findTopRetryError(pool, namesOfForeign(kinds), queue) }] as const;
+    });
+    return new Map(await Promise.all(described));
+  }
   const examples = troubles.map(async (problem) => {
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
     const names = problem.kinds.flatMap((name) => namesFor(name, kinds));
     const example = causeKey === null ? undefined : await findExample(pool, causeKey, names, queues);
-    const filter = { state: 'dead', cause_key: causeKey ?? '', kinds: names } as const;
+    const filter = { state: 'dead', cause_key: causeKey ?? '', kinds: names, known: false } as const;
     const common = example?.death
-      ? await findCommonFields({ scope: queues ?? EVERYTHING, filter }, { pool, kinds, logger })
+      ? await findCommon({ scope: queues ?? EVERYTHING, filter }, { pool, kinds, logger })
       : undefined;
     return [problem.key, { example, common }] as const;
   });

@@ -5,6 +5,10 @@ import { text } from 'node:stream/consumers';
 import { Registry } from 'prom-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { type ChannelOptions, configureChannels, slack, webhook } from '../../../messages/channels.ts';
+import { addKnownCause } from '../../../desk/known/changes.ts';
+import { readCurrentFields } from '../../../desk/search/current.ts';
+import { createOwnershipReader } from '../../../desk/teams/ownership.ts';
+import { NO_TEAMS } from '../../../messages/teams.ts';
 import { addressOf } from '../../../runtime/lifecycle.ts';
 import { createWebMetrics } from '../metrics.ts';
 import { kinds, logger, STAGING, useQueueLetters } from '../desk/letters.fixture.ts';
@@ -217,3 +221,71 @@ test('a limited channel gets the common fields of its own queues', async () => {
   await addFault('billing', 30, { plan: 'legacy' });
   expect(await check()).toMatchObject([about({ common_fields: ['body.plan'] })]);
 });
+
+/** Makes the present letters of a queue known. */
+async function makeKnown(queue: string) {
+  onTestFinished(async () => {
+    await pool().query('delete from ingestion.known_causes');
+  });
+  const current = await readCurrentFields({ pool: pool(), kinds, signal: new AbortController().signal });
+  const selection = { queues: [queue], patterns: [], within: null, conditions: [], causeKey: null };
+  const cause = { note: 'Tests', actor: 'ada', effect: 'keep', duration: 3_600_000, limit: undefined } as const;
+  await addKnownCause(current, { ...selection, ...cause }, await createOwnershipReader(pool(), kinds, NO_TEAMS)());
+}
+
+test.each([{}, { queues: ['*'] }])(
+  'a channel with %j hears of known letters once their cause has ended',
+  async (options) => {
+    const check = await openChannel(options);
+    await check();
+    await addLetters('billing', { count: 2, secondsAgo: 5 });
+    await addLetters('mail', { count: 5 });
+    await makeKnown('mail');
+    const sent = await check();
+    expect(sent).toMatchObject([about({ count: 2, new: 2, by_queue: [{ queue: 'billing' }] })]);
+    expect(JSON.stringify(sent)).not.toContain('mail');
+    await pool().query('update ingestion.known_causes set ends_at = now()');
+    expect(await check()).toMatchObject([about({ count: 7, new: 5 })]);
+  },
+);
+
+test('the end of a digest says how many letters are left in its queues', async () => {
+  const check = await openChannel();
+  await addLetters('mail', { count: 5 });
+  await check();
+  await makeKnown('mail');
+  for (const queue of ['mail', 'billing']) await addLetters(queue, { count: 2, state: 'waiting' });
+  const sent = await check();
+  expect(sent).toMatchObject([about({ left: { dead: 5, retrying: 2, known: 5 } })]);
+  expect(JSON.stringify(sent)).toContain('need a decision. Letters left: 5 dead and 2 retrying, of which 5 are known');
+});
+
+test('the end of failing services says how many letters are left in each queue, and in all', async () => {
+  const check = await openChannel();
+  await check([failing('billing'), failing('mail')]);
+  await addLetters('billing', { count: 3, state: 'waiting' });
+  await addLetters('mail', { count: 4, state: 'waiting' });
+  const sent = await check();
+  expect(sent).toMatchObject([about({ left: { dead: 0, retrying: 3 } }, { left: { dead: 0, retrying: 4 } })]);
+  expect(sent).toMatchObject([
+    { data: { title: expect.stringMatching(/^Over: .*0 dead and 7 retrying$/) as unknown } },
+  ]);
+});
+
+test.each([false, true])(
+  'a failing service is described by its retrying letters, with values if quotes is %s',
+  async (quotes) => {
+    const check = await openChannel({ quotes });
+    const body = (n: number) => ({ country: ['France', 'Spain'][n % 2] });
+    await addLetters('billing', { count: 80, state: 'waiting', body: () => ({ country: 'Atlantis' }) });
+    await addLetters('billing', { count: 200, state: 'stored', body });
+    await pool().query(
+      `update ingestion.messages set error_message = 'no rate for "Atlantis"' where state = 'waiting'`,
+    );
+    const sent = await check([failing('billing')]);
+    const command = 'npx order-ingestion dead-letters explain --state retrying --queue billing';
+    const detail = expect.stringContaining('no rate for') as unknown;
+    expect(sent).toMatchObject([about({ common_fields: ['body.country'], detail, command })]);
+    expect(JSON.stringify(sent).includes('Atlantis')).toBe(quotes);
+  },
+);

@@ -82,6 +82,7 @@ export function factsWith(changes: Changes = {}): Facts {
     queueNotices: [],
     floods: [],
     unknownFates: [],
+    known: { letters: [], escalated: [] },
     losses: [],
     retries: { queues: [], waiting: [] },
     failures: [],

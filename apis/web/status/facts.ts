@@ -30,6 +30,7 @@ import { showSchedules } from '../scheduler/schedules.ts';
 import type { Monitored, Services } from '../services.ts';
 import { type Failures, readRetryFacts, readStreaks, type RetryFacts, withErrors } from './failures.ts';
 import { createKindReader, factsOfKinds, type KindFacts, type LaneFacts, orPrevious } from './kinds.ts';
+import { type KnownFacts, readKnownFacts } from './known-facts.ts';
 import { LATE } from './late.ts';
 import type { KindOverview } from './schema.ts';
 import { factsOfTables, type TableFacts, type TableReads } from './tables.ts';
@@ -49,6 +50,8 @@ export interface Facts extends Monitored, Pick<TableReads, 'answers' | 'verifica
   floods?: readonly { kind: string; source: string; letters: number }[] | undefined;
   /** Undefined if the read failed. */
   unknownFates?: readonly UnknownFates[] | undefined;
+  /** Undefined if no kind sends letters back. */
+  known?: KnownFacts | undefined;
   /** Why each source last failed to answer. */
   sourceErrors: ReadonlyMap<string, string>;
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
@@ -171,6 +174,8 @@ export async function createHealth(
       services.monitor.read(),
     ]);
 
+    // This follows the totals at once, and is not cached, because we subtract the known letters from them.
+    const knownFacts = namesOfForeign(kinds).length > 0 ? await readKnownFacts(services.deskPool, kinds) : undefined;
     const overdue = await parts.overdue();
     const { kinds: all, lanes } = factsOfKinds(reads, services, overdue?.keys());
     const unknown = all.filter(({ configured }) => !configured).sort((a, b) => b.dead - a.dead);
@@ -200,7 +205,7 @@ export async function createHealth(
     const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
     const ofSources = { tables, sources, answers, sourceErrors, verifications };
     const ofLetters = { sendingBack, waitingRedrives, retryControls, retries, queueNotices, floods, unknownFates };
-    const ofParts = { scheduler, blockedWaits, declined, overdue, drift, balance, ...ofLetters };
+    const ofParts = { scheduler, blockedWaits, declined, overdue, drift, balance, ...ofLetters, known: knownFacts };
     return { ...monitored, ...ofSources, ...ofParts, now: new Date(), losses, failures, kinds: shown, lanes };
   }
   return { readKinds, readBalance, readFacts: shareReading(readFacts, sharedFor(2, 1_500, 5_000)) };

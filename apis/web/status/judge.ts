@@ -18,7 +18,14 @@ function problemOf(found: Finding): Problem {
   const rule = RULES[found.type];
   const { type: code, severity = rule.severity, count, since, detail } = found;
   const text = rule.text?.(found) ?? `${rule.summary(found)}. ${detail ?? ''}`.trim();
-  const name = found.table ?? found.lane ?? found.queue ?? found.source ?? found.process ?? found.operation;
+  const name =
+    found.table ??
+    found.lane ??
+    found.queue ??
+    found.source ??
+    found.process ??
+    found.operation ??
+    found.known_cause?.slice(0, 8);
   const section = found.message_id ? `message=${found.message_id}` : rule.section;
   return { code, severity, text, name, count, since, detail, section } as Problem;
 }

@@ -4,6 +4,7 @@ import { isOnlyForeign, namesOfForeign } from '../../../messages/message-kind.ts
 import { inTime } from '../../../runtime/abort.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { FOR_TEAMS } from '../access/guard.ts';
+import { registerKnownCauses } from '../desk/known.ts';
 import { overviewOfQueues } from '../desk/overview.ts';
 import { chosenAccess, QueueQuery } from '../desk/queue-choice.ts';
 import type { QueueViewReader } from '../desk/queue-view.ts';
@@ -12,6 +13,7 @@ import type { Services } from '../services.ts';
 import type { Facts } from './facts.ts';
 import { notesOfQueues } from './hazards.ts';
 import { judge } from './judge.ts';
+import { notesOfKnown } from './known-causes.ts';
 import { noteOf } from './old-snapshots.ts';
 import { findProblems, RULES } from './problems.ts';
 import type { Finding } from './rule.ts';
@@ -33,10 +35,12 @@ const schema = {
 
 export function registerOverview(
   app: HttpServer,
-  { guard, monitor, kinds }: Services,
+  services: Services,
   readFacts: () => Promise<Facts>,
   readView: QueueViewReader,
 ): void {
+  const { guard, monitor, kinds } = services;
+  registerKnownCauses(app, services, readView);
   // Requests whose commits hang can take all connections. The reason for that is more useful than our timeout.
   async function explain(cause: unknown): Promise<never> {
     const reason = await inTime(monitor.probeWrites(), EXPLAIN_TIMEOUT).catch(() => undefined);
@@ -58,7 +62,11 @@ export function registerOverview(
         });
       const { oldSnapshots = [] } = facts;
       const showsNames = oldSnapshots.length > 0 && (await guard.isViewer(request));
-      const notes = [...oldSnapshots.map((one) => noteOf(one, showsNames)), ...notesOfQueues(facts)];
+      const notes = [
+        ...oldSnapshots.map((one) => noteOf(one, showsNames)),
+        ...notesOfQueues(facts),
+        ...notesOfKnown(facts),
+      ];
       return { ...overviewOf(facts), ...(notes.length > 0 && { notes }), ...(foreign && { foreign }) };
     },
   );

@@ -27,7 +27,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
       '`cause_key`, `reason`',
       '`count`, `new`, `by_kind`, `cause`, `causes`, and an `example` with `message_id`, `kind`, `title` and `error`. ' +
         'Unless the channel has `quotes`, `title` is null and `error` is the cause. ' +
-        '`cause` and `example` are null if no dead letter is left. `causes` is always 1',
+        '`cause` and `example` are null if no dead letter is left. `causes` is always 1. An early digest has `escalation` or `regressions`',
     ],
   },
   failing: {
@@ -244,8 +244,11 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   service_failing: {
     topic: RABBITMQ,
     meaning: 'A service rejects most of its [retries](../rabbitmq/retries.md). They slow down until it has recovered.',
-    action: 'Look at the log of that service. The retries catch up automatically.',
-    fields: ['`queue`', '`count`'],
+    action: 'Run `dead-letters explain --state retrying --queue NAME`. The retries catch up automatically.',
+    fields: [
+      '`queue`',
+      '`count`, `common_fields`, and the most frequent error in `detail`. `quotes` adds `common_where`',
+    ],
   },
   retries_waiting: {
     topic: RABBITMQ,
@@ -264,6 +267,15 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     meaning: 'An operator has stopped the retries of a queue, so each of its letters becomes a dead letter at once.',
     action: 'Run `retries resume --queue NAME`, and redrive the dead letters.',
     fields: ['`queue`', '`since`, and the operator and the comment in `detail`'],
+  },
+  known_escalated: {
+    topic: RABBITMQ,
+    meaning: 'A [known cause](../rabbitmq/known.md) has had more new letters than it allows, so they count again.',
+    action: 'Fix the cause, or repeat its `known add`.',
+    fields: [
+      '`known_cause`',
+      '`queues`, `since`, `limit`, `usual_per_hour`, the last hour in `count`, and its note in `detail`',
+    ],
   },
   fate_unknown: {
     topic: RABBITMQ,

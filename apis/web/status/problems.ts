@@ -13,6 +13,7 @@ import type { Facts } from './facts.ts';
 import { failing } from './failing.ts';
 import { harmfulPolicy, neverDied, queueFlooded, queueLeftAlone, queueUnavailable, redriveWaiting } from './hazards.ts';
 import type { Finding, ProblemType, Rule } from './rule.ts';
+import { knownDeadOf, knownEscalated } from './known-causes.ts';
 import { isLate, LATE } from './late.ts';
 import {
   eachKind,
@@ -165,6 +166,7 @@ export const RULES: Record<ProblemType, Rule> = {
   queue_flooded: queueFlooded,
   never_died: neverDied,
   fate_unknown: fateUnknown,
+  known_escalated: knownEscalated,
   redrive_waiting: redriveWaiting,
   service_failing: serviceFailing,
   retries_waiting: retriesWaiting,
@@ -342,7 +344,7 @@ export const RULES: Record<ProblemType, Rule> = {
   dead_letters: rule({
     severity: 'problem',
     section: 'groups',
-    find: (facts) => eachKind(facts, ({ dead }) => ifAny(dead)),
+    find: (facts) => eachKind(facts, ({ kind, dead }) => ifAny(dead - knownDeadOf(facts, kind))),
     summary: ({ count, kind }) =>
       `${counted(count, 'dead letter needs', 'dead letters need')} a decision${inVirtualHost(kind)}`,
     // Channels get one digest per cause rather than per kind. See notifications/plan.ts.

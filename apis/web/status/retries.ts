@@ -7,6 +7,9 @@ import { overIf, rule, STANDSTILL } from './rule.ts';
 /** Fewer failures are more likely a few bad messages than an outage. */
 const FEWEST_FAILURES = 10;
 
+export const explainRetrying = (queue: string): string =>
+  `dead-letters explain --state retrying --queue ${shellWord(queue)}`;
+
 export const serviceFailing = rule({
   severity: 'problem',
   find: ({ retries }) =>
@@ -15,6 +18,8 @@ export const serviceFailing = rule({
     ),
   summary: ({ queue, count }) =>
     `The service of queue ${queue} has rejected ${counted(count, 'retry', 'retries')} in the last minute`,
+  text: (found): string =>
+    `${serviceFailing.summary(found)}. To see what they have in common, run: order-ingestion ${explainRetrying(found.queue)}`,
   // Between two long delays, nothing shows how the service is doing.
   absence: ({ queue }, { retries }) =>
     overIf(retries && !retries.queues.some((one) => one.queue === queue && one.hasWaiting && one.survived === 0)),

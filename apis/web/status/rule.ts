@@ -19,14 +19,24 @@ export const STANDSTILL: ProblemType[] = [
 ];
 
 /** The fields that identify a problem. Don't reorder them: stored notification keys depend on this order. */
-export const SUBJECTS = ['lane', 'source', 'queue', 'table', 'column', 'kind', 'process', 'operation'] as const;
+export const SUBJECTS = [
+  'lane',
+  'source',
+  'queue',
+  'table',
+  'column',
+  'kind',
+  'process',
+  'operation',
+  'known_cause',
+] as const;
 
 /** Only `detail` may include message or row content, because notifications store and send every other field. */
 export type Fields = Partial<Record<(typeof SUBJECTS)[number], string>> &
   Partial<Pick<Problem, 'count' | 'since' | 'detail' | 'severity'>> & {
     /** The affected kinds. If the list is empty, the problem may affect any kind. */
     kinds: string[];
-    /** All queues that an `operation` touches, unless it also has jobs. */
+    /** All queues that an `operation` touches, unless it also has jobs, or in which a `known_cause` has letters. */
     queues?: readonly string[];
     /** An affected message. Links open it instead of the rule's section. */
     message_id?: string;

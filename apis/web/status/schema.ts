@@ -55,10 +55,13 @@ export const Problem = named('Problem', {
     'retries_stopped',
     'never_died',
     'fate_unknown',
+    'known_escalated',
   ]),
   severity: Type.Enum(['unknown', 'warning', 'problem']),
   text: Type.String({ description: 'Describes the problem in English.' }),
-  name: Type.Optional(Type.String({ description: 'The source, queue, lane, table, process or operation.' })),
+  name: Type.Optional(
+    Type.String({ description: 'The source, queue, lane, table, process, operation or known cause.' }),
+  ),
   count: Type.Optional(count('Messages, attempts, groups, rows or seconds, depending on the code.')),
   since: Type.Optional(Time('When it began or was found')),
   detail: Type.Optional(
@@ -69,7 +72,7 @@ export const Problem = named('Problem', {
 export type Problem = Static<typeof Problem>;
 
 const Note = Type.Object({
-  code: Type.Enum(['old_snapshot', 'queue_hazard']),
+  code: Type.Enum(['old_snapshot', 'queue_hazard', 'known_letters']),
   text: Type.String({ description: 'Describes it in English. Names and remedies need a login.' }),
   since: Time('When it began or was found'),
 });

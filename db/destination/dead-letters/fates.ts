@@ -1,6 +1,7 @@
 // Reads what became of our sends of other programs' letters, for the desk and the status.
 import type { NotRetried, SendState } from '../../../messages/letter-facts.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
+import { IS_KNOWN, KNOWN_CAUSE } from './known.ts';
 import { IS_GIVEN_BACK } from './letters-sql.ts';
 
 /** A send that ends in one of these states returns its letter to the desk, although the letter has not died again. */
@@ -16,19 +17,24 @@ export const fateOf = (columns: string, cycle = 'm.cycle'): string =>
 
 /** The facts about another program's letter that are separate from the error of its service. */
 export interface LetterFacts {
-  notRetried: NotRetried | null;
+  notRetried?: NotRetried | null;
   /** Null if the letter's last death is the last thing that happened to it. */
-  fate: { state: Fate | 'given_back'; why: string | null } | null;
-  timesSent: number;
+  fate?: { state: Fate | 'given_back'; why: string | null } | null;
+  /** Missing while the letter waits. */
+  timesSent?: number;
+  /** The known cause that mutes it. */
+  known: { id: string; note: string } | null;
 }
 
-/** SQL for the `LetterFacts` of `messages m`. It is null unless the message is another program's letter, and is dead or discarded. */
+/** SQL for the `LetterFacts` of `messages m`. It is null for a job. A waiting letter only has its known cause. */
 export const LETTER_FACTS = `
   case when m.died_in is not null and m.died_at is not null then json_build_object(
+    'known', ${KNOWN_CAUSE},
     'notRetried', m.not_retried,
     'fate', case when ${IS_GIVEN_BACK} then json_build_object('state', 'given_back', 'why', null)
                  else (${fateOf(`json_build_object('state', s.state, 'why', s.why)`)} limit 1) end,
-    'timesSent', m.cycle - (select count(*) from ingestion.letter_sends s where s.message_id = m.message_id and s.state = 'not_sent' and ${HAS_FATE})) end`;
+    'timesSent', m.cycle - (select count(*) from ingestion.letter_sends s where s.message_id = m.message_id and s.state = 'not_sent' and ${HAS_FATE}))
+       when m.died_in is not null and m.state = 'waiting' then json_build_object('known', ${KNOWN_CAUSE}) end`;
 
 export interface UnknownFates {
   /** The queue in which the letters died. */
@@ -59,12 +65,13 @@ export async function countUnknownAmong(
   return (await rowsOf<{ n: number }>(pool, text, values))[0]?.n ?? 0;
 }
 
+/** Leaves out known letters. */
 export const countUnknownFates = (pool: Pool): Promise<UnknownFates[]> =>
   rowsOf(
     pool,
     `select coalesce(m.died_in, m.kind) as queue, array_agg(distinct m.kind) as kinds, count(*)::int as letters,
             min(coalesce(s.ended_at, s.started_at)) as since, coalesce(mode() within group (order by s.why), '') as why
-       from ${DEAD_OF_UNKNOWN_FATE} group by 1 order by 1`,
+       from ${DEAD_OF_UNKNOWN_FATE} where not ${IS_KNOWN} group by 1 order by 1`,
   );
 
 /** Counts the letters of an operation by their fate. `reasons` has the most frequent ones of each fate, largest first. */

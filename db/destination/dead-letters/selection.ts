@@ -4,6 +4,7 @@ import type { Where } from '../../../messages/fields/where.ts';
 import type { DeadLetterReason } from '../../../messages/message.ts';
 import { withoutUndefined } from '../../../runtime/options.ts';
 import { type Fate, fateOf } from './fates.ts';
+import { IS_KNOWN } from './known.ts';
 import type { Scope } from './scope.ts';
 
 /** Only another program's letter can be `retrying`: it waits for an automatic retry, or for the outcome of one. */
@@ -33,6 +34,8 @@ export interface DeadLetterFilter {
   queues?: readonly string[] | undefined;
   /** How the letter's last send has ended. */
   fate?: Fate;
+  /** Whether a known cause mutes the letter. Only notifications use this. */
+  known?: boolean;
   reason?: DeadLetterReason;
   cause_key?: string;
   /** Word prefixes to match in the title. Operations store their filters with this name, and the API calls it `title`. */
@@ -140,6 +143,7 @@ const CONDITIONS: Record<Field, (value: string, filter: DeadLetterFilter, part: 
   queue: (value) => `m.died_in = ${value}`,
   queues: (value) => `m.died_in = any (${value}::text[])`,
   fate: (value) => `exists (${fateOf('')} and s.state = ${value})`,
+  known: (value) => `${IS_KNOWN} = ${value}`,
   reason: (value, _, { reason }) => `${reason} = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
   product: hasTitle,

@@ -55,5 +55,6 @@ begin
   delete from ingestion.letter_edits where message_id = any (ids);
   delete from ingestion.letter_deaths where message_id = any (ids);
   delete from ingestion.letter_attempts where message_id = any (ids);
+  delete from ingestion.known_letters where message_id = any (ids);
 end
 $$;

@@ -4,6 +4,7 @@ import type { DeadLetterReason } from '../../../messages/message.ts';
 import { type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
 import { countByQueue, type LetterGroup } from '../dead-letters/dead-letters.ts';
 import { HAS_FATE } from '../dead-letters/fates.ts';
+import { IS_KNOWN, KNOWN_LETTERS } from '../dead-letters/known.ts';
 import { totalsOfQueues } from '../dead-letters/letters-sql.ts';
 import { EVERYTHING } from '../dead-letters/scope.ts';
 import { TOTALS_NOW } from '../totals.ts';
@@ -106,7 +107,7 @@ interface CauseFilter {
 
 /**
  * Counts dead letters by cause, in one consistent read. To stay cheap, it reads only the totals and the dead letters added since the last
- * check. The totals have no queues, so it counts the letters of `queues` in an index instead.
+ * check. The totals have no queues, so it counts the letters of `queues` in an index instead. Known letters do not count.
  */
 export async function countCauses(
   client: PoolClient,
@@ -123,15 +124,16 @@ export async function countCauses(
        select m.message_id, m.cause_key, m.kind, m.state, a.at <= c.looked_at as was_taken
          from ingestion.notification_channels c join ingestion.letter_sends s on ${HAS_FATE} and s.ended_at > c.looked_at
               join ingestion.acts a on a.operation = s.operation and a.message_id = s.message_id
-              join ingestion.messages m on m.message_id = s.message_id and m.cycle = s.cycle where c.name = $1 and ${isInQueues}
+              join ingestion.messages m on m.message_id = s.message_id and m.cycle = s.cycle where c.name = $1 and ${isInQueues} and not ${IS_KNOWN}
      ), recent as (
-       select cause_key, kind, state from ingestion.messages
+       select cause_key, kind, state from ingestion.messages m
         where died_at > (select deaths_until from ingestion.notification_channels where name = $1) and died_at <= (table latest)
-          and ${isInQueues} and not exists (select from returned r where r.message_id = messages.message_id)
+          and ${isInQueues} and not exists (select from returned r where r.message_id = m.message_id) and not ${IS_KNOWN}
         order by died_at desc limit ${MAX_RECENT}
      ), counted as (
        select cause_key, kind, max(reason) as reason, sum(messages) as letters, sum(recent) as recent, sum(returned) as returned
          from (select cause_key, kind, state, reason, messages, 0 as recent, 0 as returned from ${totals} t
+               union all select cause_key, kind, state, null, -1, 0, 0 from ${KNOWN_LETTERS} k where ${isInQueues}
                union all select cause_key, kind, state, null, 0, 1, 0 from recent
                union all select cause_key, kind, state, null, 0, 0, 1 from returned where was_taken) t
         where state = 'dead' and cause_key is not null and ($2::text[] is null or kind = any ($2)) group by 1, 2 having sum(messages) > 0
@@ -172,7 +174,7 @@ export interface Example {
 /** Dead letters are indexed by cause but not by kind, so a search for a kind scans only this many of a cause's newest and oldest ones. */
 const MAX_SEARCHED = 10_000;
 
-/** Finds a dead letter with this cause and one of these kinds, preferring the newest. `queues` limits the search and the counts. */
+/** Finds a dead letter with this cause and one of these kinds, preferring the newest, and never a known one. `queues` limits the search and the counts. */
 export async function findExample(
   pool: Pool,
   causeKey: string,
@@ -180,7 +182,7 @@ export async function findExample(
   queues?: readonly string[],
 ): Promise<Example | undefined> {
   const end = (sort: 'asc' | 'desc') => `
-    (select * from ingestion.messages where cause_key = $1 and state = 'dead' and died_at is not null
+    (select * from ingestion.messages m where cause_key = $1 and state = 'dead' and died_at is not null and not ${IS_KNOWN}
         and ($3::text[] is null or died_in = any ($3)) order by died_at ${sort} limit ${MAX_SEARCHED})`;
   const text = `
     select message_id as "messageId", kind, title, reason, error_kind as "errorKind", error_message as "errorMessage", died_of as death
@@ -189,7 +191,7 @@ export async function findExample(
   if (!example?.death) return example;
   const counts = await countByQueue(pool, [causeKey], {
     scope: queues ?? EVERYTHING,
-    filter: { state: 'dead', kinds },
+    filter: { state: 'dead', kinds, known: false },
   });
   return { ...example, queues: counts.get(causeKey) };
 }

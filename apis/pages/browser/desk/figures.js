@@ -8,10 +8,10 @@ import { foreignText } from '../view/html.js';
 export const FIGURES = /** @type {const} */ (['dead', 'retrying', 'success', 'consumers']);
 
 /** @param {Queue} queue */
-export function lookOf({ dead, retrying, hazards, retry_control: control }) {
+export function lookOf({ dead, known = 0, retrying, hazards, retry_control: control }) {
   if (hazards.some(({ verdict }) => verdict === 'refuse')) return { tone: 'bad', symbol: 'dead' };
   const waits = hazards.some(({ verdict }) => verdict === 'wait');
-  if (dead > 0 || control || (waits && retrying > 0)) return { tone: 'warn', symbol: 'alert' };
+  if (dead > known || control || (waits && retrying > 0)) return { tone: 'warn', symbol: 'alert' };
   return waits ? { tone: 'none', symbol: 'info' } : { tone: 'good', symbol: 'succeeded' };
 }
 
@@ -19,10 +19,14 @@ export function lookOf({ dead, retrying, hazards, retry_control: control }) {
  * @param {Pick<QueuePage, 'text' | 'formats'>} page @param {Queue} queue
  * @returns {Record<(typeof FIGURES)[number], { value: string, note?: string, isZero: boolean }>}
  */
-export function figuresOf({ text: { count }, formats }, { dead, retrying, retries, consumers, backlog }) {
+export function figuresOf({ text: { count }, formats }, { dead, known, retrying, retries, consumers, backlog }) {
   const ended = retries.succeeded + retries.failed;
   return {
-    dead: { value: formats.number(dead), isZero: dead === 0 },
+    dead: {
+      value: formats.number(dead),
+      ...(known && { note: count('queues.known', known) }),
+      isZero: dead === (known ?? 0),
+    },
     retrying: { value: formats.number(retrying), isZero: retrying === 0 },
     success: {
       // Rounding up would turn a few failures into 100%.

@@ -8,12 +8,13 @@ import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 import { createDeathChart } from './deaths.js';
 import { deathsOf, FIGURES, figuresOf, hazardText, lookOf, ownersOf } from './figures.js';
+import { createKnownCauses } from './known.js';
 import { controlNote, retryControls } from './retry-controls.js';
 
 /** @import { Desk } from '../dead-letters/components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/desk/queue-schema.ts').QueueDetails>} QueueDetails */
 
-/** Returns the views of the head and of the retries. @param {Desk} desk @param {() => string | undefined} chosen the name of the queue */
+/** Returns the views of the head, and of the retries with the known causes. @param {Desk} desk @param {() => string | undefined} chosen the name of the queue */
 export function createQueueHead(desk, chosen) {
   desk.addTexts(queueTexts);
   const page = /** @type {Desk & import('./figures.js').QueuePage} */ (/** @type {unknown} */ (desk));
@@ -34,9 +35,11 @@ export function createQueueHead(desk, chosen) {
     },
   });
   const chart = createDeathChart(page, () => asked);
+  const known = createKnownCauses(desk, () => asked, poll.now);
   function load() {
     (asked === undefined ? poll.stop : poll.now)();
     chart.load();
+    known.load();
   }
   desk.session.onChange(load);
 
@@ -81,6 +84,20 @@ export function createQueueHead(desk, chosen) {
     </li>`;
   }
 
+  /** @param {QueueDetails} queue */
+  function nextRetries({ retrying, next_retries: next }) {
+    if (next.length === 0) return nothing;
+    const note = retrying > next.length ? count('queues.next', retrying, { shown: next.length }) : '';
+    return panel(
+      'retrying',
+      text('queues.retrying'),
+      { head: html`<p class="note">${note}</p>` },
+      html`<ul class="list">
+        ${next.map(retry)}
+      </ul>`,
+    );
+  }
+
   return {
     /** @param {unknown} explanation */
     head(explanation) {
@@ -105,18 +122,6 @@ export function createQueueHead(desk, chosen) {
         ${details && facts(details)}
       </section>`;
     },
-    retries() {
-      if (!details || details.next_retries.length === 0) return nothing;
-      const { retrying, next_retries: next } = details;
-      const note = retrying > next.length ? count('queues.next', retrying, { shown: next.length }) : '';
-      return panel(
-        'retrying',
-        text('queues.retrying'),
-        { head: html`<p class="note">${note}</p>` },
-        html`<ul class="list">
-          ${next.map(retry)}
-        </ul>`,
-      );
-    },
+    retries: () => (details ? [nextRetries(details), known.view(details)] : nothing),
   };
 }

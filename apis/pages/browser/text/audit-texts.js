@@ -21,6 +21,8 @@ export const auditTexts = {
   'audit.action.pause_lane': ['Lane paused', 'Fila pausada'],
   'audit.action.resume_lane': ['Lane resumed', 'Fila retomada'],
   'audit.action.pause_retries': ['Retries paused', 'Novas tentativas pausadas'],
+  'audit.action.add_known_cause': ['Known cause added', 'Causa conhecida adicionada'],
+  'audit.action.remove_known_cause': ['Known cause removed', 'Causa conhecida removida'],
   'audit.action.stop_retries': ['Retries stopped', 'Novas tentativas interrompidas'],
   'audit.action.resume_retries': ['Retries resumed', 'Novas tentativas retomadas'],
   'audit.action.sample': ['Live traffic sampled', 'Amostra do tráfego'],

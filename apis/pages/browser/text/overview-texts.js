@@ -106,6 +106,10 @@ export const overviewTexts = {
     'The retries of queue {name} have been paused for {age}, by',
     'As novas tentativas da fila {name} estão pausadas há {age}, por',
   ],
+  'problem.known_escalated': [
+    'Known cause {name} has escalated, so its letters count again:',
+    'A causa conhecida {name} se agravou, e suas mensagens voltam a contar:',
+  ],
   'problem.retries_stopped': [
     'The retries of queue {name} have been stopped for {age}, by',
     'As novas tentativas da fila {name} estão interrompidas há {age}, por',

@@ -8,6 +8,7 @@ export const queueTexts = {
   'queues.count': ['{n} {queue|queues}', '{n} {fila|filas}'],
   'queues.attention': ['{n} {queue needs|queues need} attention', '{n} {fila precisa|filas precisam} de atenção'],
   'queues.totals': ['Dead: {dead}. Retrying: {retrying}.', 'Mortas: {dead}. A repetir: {retrying}.'],
+  'queues.known': ['{n} known', '{n} {conhecida|conhecidas}'],
   'queues.filter': ['Filter by queue', 'Filtrar por fila'],
   'queues.team': ['Team', 'Equipe'],
   'queues.of-team': ['Team {team}', 'Equipe {team}'],

@@ -1,0 +1,49 @@
+// Decides how many new letters a known cause may get before it speaks up again.
+
+export interface Rate {
+  letters: number;
+  seconds: number;
+}
+
+const UNITS = { m: 60, h: 3_600, d: 86_400 };
+
+/** Reads a rate such as `20/h`. Returns undefined for any other text. */
+export function readRate(text: string): Rate | undefined {
+  const [, letters, unit] = /^([1-9]\d{0,5})\/([mhd])$/.exec(text) ?? [];
+  return letters === undefined ? undefined : { letters: Number(letters), seconds: UNITS[unit as keyof typeof UNITS] };
+}
+
+export const writeRate = ({ letters, seconds }: Rate): string =>
+  `${letters}/${Object.entries(UNITS).find(([, length]) => length === seconds)?.[0] ?? `${seconds}s`}`;
+
+/** A cause escalates at this many times its rate so far. */
+export const ESCALATION_FACTOR = 10;
+/** Up to this many letters are never an escalation, however rare their cause has been. */
+export const FEW_LETTERS = 20;
+/** A cause that comes in bursts may have one that is this many times its largest so far. */
+const BURST_FACTOR = 2;
+
+/** Returns the largest number of times within `length` milliseconds. The times must be sorted. */
+function mostWithin(times: readonly number[], length: number): number {
+  let [most, first] = [0, 0];
+  for (const [last, time] of times.entries()) {
+    while (time - (times[first] ?? time) >= length) first += 1;
+    most = Math.max(most, last - first + 1);
+  }
+  return most;
+}
+
+/**
+ * Derives the default limits from the times at which a cause's letters have died, in epoch milliseconds. The rate so far is their average
+ * per hour since the first, over at least an hour. The limit for a minute notices a flood early, and that for an hour a slow rise.
+ */
+export function limitsAfter(deaths: readonly number[], now: number): { usualRate: number; limits: Rate[] } {
+  const times = deaths.toSorted((a, b) => a - b);
+  const hours = Math.max(1, (now - (times[0] ?? now)) / 1_000 / UNITS.h);
+  const usualRate = times.length / hours;
+  const limits = [UNITS.m, UNITS.h].map((seconds) => {
+    const tenfold = Math.ceil((ESCALATION_FACTOR * usualRate * seconds) / UNITS.h);
+    return { letters: Math.max(FEW_LETTERS, tenfold, BURST_FACTOR * mostWithin(times, seconds * 1_000)), seconds };
+  });
+  return { usualRate, limits };
+}
