@@ -10,7 +10,12 @@ export const LONGEST_VALUE = 200;
 const PER_FIELD = 12;
 const ROUND_BOUNDS = [10, 100, 1e3, 1e4, 1e5, 1e6, 2 ** 31];
 /** We propose no ranges for fields with these names. A range of IDs may happen to cover the failing customers, but explains nothing. */
-const IDENTIFIER = /(^|[._-])(id|no|code|number|zip)$|[a-z](Id|ID|No|Code|Number)$/;
+export const IDENTIFIER = /(^|[._-])(id|no|code|number|sku|zip)$|[a-z](Id|ID|No|Code|Number)$/;
+/** We look at this many of the most common fields. */
+const MAX_FIELDS = 100;
+/** If conditions fit about equally well, the one with the lowest cost is the easiest to read. */
+const COSTS = { '=': 1, ':': 1.2, '<': 1.4, '>=': 1.4, '<=': 1.4, '>': 1.4, '~': 2, '!=': 2 };
+export const LOG_CHANCE_PER_COST = Math.log(10);
 
 export interface Weighted {
   fields: Fields;
@@ -23,6 +28,16 @@ export interface Counted {
   weight: number;
 }
 
+export const costOf = (where: readonly Where[]): number =>
+  where.reduce((sum, { field, operator }) => sum + COSTS[operator] + field.length / 10_000, 0);
+
+export function mostCommonFields(messages: readonly Fields[]): string[] {
+  const counts = new Map<string, number>();
+  for (const { values } of messages) for (const name of values.keys()) counts.set(name, (counts.get(name) ?? 0) + 1);
+  const names = [...counts].filter(([name]) => isPlain(name)).sort(([, a], [, b]) => b - a);
+  return names.slice(0, MAX_FIELDS).map(([name]) => name);
+}
+
 /** Returns the value as the operator `=` needs it, or undefined if it cannot be passed through a shell or a URL. */
 export function textOfValue(value: FieldValue): string | undefined {
   if (isContainer(value) || value === null || value === '') return undefined;
@@ -31,7 +46,7 @@ export function textOfValue(value: FieldValue): string | undefined {
 }
 
 /** Counts the letters by the values of a field, and returns the heaviest first. */
-export function countBy(
+function countBy(
   letters: readonly Weighted[],
   { field, operator }: Omit<Where, 'value'>,
   textsOf: (value: FieldValue) => readonly (string | undefined)[],
@@ -48,9 +63,9 @@ export function countBy(
   return [...counts.values()].sort((a, b) => b.weight - a.weight);
 }
 
-const testsOf = (value: FieldValue) => [typeOf(value), isEmpty(value) ? 'empty' : undefined];
+export const testsOf = (value: FieldValue) => [typeOf(value), isEmpty(value) ? 'empty' : undefined];
 
-const specialCharactersOf = (value: FieldValue): string[] =>
+export const specialCharactersOf = (value: FieldValue): string[] =>
   typeof value === 'string' && numberOf(value) === undefined ? (value.match(/[^a-z\d \0\p{Cs}]/giu) ?? []) : [];
 
 export function numbersIn(letters: readonly Fields[], field: string): number[] {

@@ -11,6 +11,7 @@ const LEAST = { letters: 5, weight: 3, recovered: 5 };
 const CONTRAST = 20;
 
 export const MIN_GROUP = LEAST.letters;
+export const MAX_GROUPS = 8;
 
 export interface Tally {
   /** The total weight of the unexplained dead letters that meet the condition. */

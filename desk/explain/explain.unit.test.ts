@@ -3,7 +3,7 @@ import { fieldsIn } from '../../messages/fields/fields.ts';
 import { matcherOf, readWhere, writeWhere } from '../../messages/fields/where.ts';
 import { roundestBetween } from './candidates.ts';
 import { explain } from './explain.ts';
-import { type Fault, FAULTS, type Line, orderLines, seededRandom } from './order-lines.fixture.ts';
+import { type Fault, FAULTS, type Line, longInvoiceIn, orderLines, seededRandom } from './order-lines.fixture.ts';
 
 const fieldsOf = ({ key, tenant, body }: Line, hide: string[] = []) =>
   fieldsIn({
@@ -104,10 +104,19 @@ test('letters that have a number as a string form a group', async () => {
   expect(written).toEqual([['body.quantity:string']]);
 });
 
-test('without recovered letters, there are frequent values but no groups', async () => {
-  const { written, frequent } = await run(lines, seededRandom(8), { dies: FAULTS.country, recovers: () => false });
-  expect(written).toEqual([]);
-  expect(frequent.flatMap(({ where }) => where.map(writeWhere))).toContain('body.customer.country=Germany');
+test('without other evidence, a value that all letters have is neither a group nor a lead', async () => {
+  const { written, frequent, shared } = await run(lines, seededRandom(8), {
+    dies: FAULTS.country,
+    recovers: () => false,
+  });
+  expect([written, frequent]).toEqual([[], []]);
+  expect(shared.map(writeWhere)).toEqual(['body.customer.country=Germany', 'app_id=checkout']);
+});
+
+test('the lines of one invoice form a group, although they failed in a row', async () => {
+  const invoice = longInvoiceIn(lines);
+  const { written, isInRow } = await run(lines, seededRandom(10), { dies: ({ body }) => body.invoice === invoice });
+  expect([written, isInRow]).toEqual([[[`body.invoice=${invoice}`]], false]);
 });
 
 test('a hidden field is not explained, even if it is missing', async () => {

@@ -54,6 +54,12 @@ export function orderLines(random: () => number, isMadeUp = !existsSync(REAL)): 
   }));
 }
 
+/** Returns an invoice with at least 25 lines, which is not among the first. */
+export function longInvoiceIn(lines: readonly Line[]): string {
+  const first = lines.find(({ body }, n) => n > 1_000 && body.invoice === lines[n + 24]?.body.invoice);
+  return first?.body.invoice ?? '';
+}
+
 export type Fault = (line: Line) => boolean;
 
 export const FAULTS = {

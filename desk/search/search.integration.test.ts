@@ -180,8 +180,7 @@ describe('the task', () => {
 });
 
 describe('an explanation', () => {
-  const frequent = (field: string, value: string, letters: number): unknown =>
-    expect.objectContaining({ where: [{ field, operator: '=', value }], letters });
+  const shared = (field: string, value: string) => ({ field, operator: '=', value });
 
   test('counts all letters and jobs, also those outside its sample that have no fields yet', async () => {
     const { pool, add, addJob } = await setUp();
@@ -190,13 +189,13 @@ describe('an explanation', () => {
     await addJob({ currency: 'CHF' });
     const found = await explainLetters({ scope: null }, false, { pool, kinds: kindsOf(PLAIN), signal });
     expect(found).toMatchObject({ letters: 3_102, unread: 1, isEstimate: false });
-    expect(found.frequent).toContainEqual(frequent('body.currency', 'CHF', 3_101));
+    expect(found.shared).toContainEqual(shared('body.currency', 'CHF'));
   });
 
   test('shows no value that was stored before it was hidden', async () => {
     const { add, pool } = await setUp();
     for (let n = 0; n < 3; n += 1) await add({ body: ADA }, PLAIN);
     const found = await explainLetters({ scope: null }, false, { pool, kinds: kindsOf(HIDING), signal });
-    expect(found.frequent).toEqual([frequent('key', 'billing.dlq', 3), frequent('body.currency', 'CHF', 3)]);
+    expect(found.shared).toEqual([shared('body.currency', 'CHF'), shared('key', 'billing.dlq')]);
   });
 });
