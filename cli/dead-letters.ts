@@ -1,5 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { Action, ChangeOptions, EditOptions } from './api-client/changes.ts';
+import type { Action, ChangeOptions } from './api-client/changes.ts';
+import type { CorrectOptions } from './desk/correct.ts';
 import type { ShowOptions } from './api-client/letters.ts';
 import type { FilterOptions } from './api-client/selection.ts';
 import {
@@ -101,15 +102,29 @@ const reading = (usage: string, description: string): Command =>
       new Option('--discarded', 'selects discarded jobs instead of dead letters').implies({ state: 'discarded' }),
     );
 
-const changing = (action: Action, description: string): Command =>
+const acting = (action: Action, description: string): Command =>
   withWait(selecting(`${action} [ids...]`, description))
     .option('--all', 'selects all dead letters. It is required if you give neither IDs nor a filter')
     .option('--dry-run', 'only counts the dead letters by kind, source and cause')
     .option('--preview <id>', 'takes only the dead letters that this dry run has counted', readFilter)
-    .option('--comment <text>', `the reason, for their history${action === 'discard' ? ' (required)' : ''}`)
-    .action((ids: string[], options: ChangeOptions) =>
-      inTerminal(options, async (terminal) => (await changes()).changeLetters(terminal, action, ids, options)),
-    );
+    .option('--comment <text>', `the reason, for their history${action === 'discard' ? ' (required)' : ''}`);
+
+const changing = (action: Action, description: string): Command =>
+  acting(action, description).action((ids: string[], options: ChangeOptions) =>
+    inTerminal(options, async (terminal) => (await changes()).changeLetters(terminal, action, ids, options)),
+  );
+
+const paced = (command: Command): Command =>
+  command
+    .addOption(
+      new Option(
+        '--canary [share]',
+        'sends 1, then 10, then 100, and stops if more than this share is dead again, such as 10%',
+      )
+        .preset('0')
+        .argParser(readShare),
+    )
+    .option('--rate <count>', 'redrives at most this many per second', readCount);
 
 const letters = () => import('./api-client/letters.ts');
 const changes = () => import('./api-client/changes.ts');
@@ -163,19 +178,12 @@ reading(
   inTerminal(options, async (terminal) => (await letters()).exportLetters(terminal, ids, options)),
 );
 
-changing('redrive', "runs dead jobs again with a new set of attempts, and sends other programs' letters back once")
-  .addOption(
-    new Option(
-      '--canary [share]',
-      'sends 1, then 10, then 100, and stops if more than this share is dead again, such as 10%',
-    )
-      .preset('0')
-      .argParser(readShare),
-  )
+paced(
+  changing('redrive', "runs dead jobs again with a new set of attempts, and sends other programs' letters back once"),
+)
   .addOption(stateOption().conflicts('again'))
   .option('--limit <count>', 'redrives only this many, beginning with those that died first', readCount)
   .option('--to <queue>', "sends other programs' letters to this queue instead of their own", readFilter)
-  .option('--rate <count>', 'redrives at most this many per second', readCount)
   .option(
     '--again',
     'selects the dead letters that were sent back to another program, and sends them once more. --since and --until then refer to the end of their watch',
@@ -186,30 +194,40 @@ changing(
 ).addOption(stateOption());
 changing('restore', 'turns discarded jobs back into dead letters');
 
-withWait(
-  subcommand(
-    deadLetters,
-    'edit <id> [file]',
-    'replaces the body of a dead letter and redrives it. Pass a file with the changed output of show --body, or a hyphen to read standard input. For the letter of another program, start from show --original',
+paced(
+  acting(
+    'edit',
+    'corrects dead letters, and redrives them. Change many letters of other programs with --rename, --set and --unset, or with --from. To replace the body of one, give its ID and then a file with the changed output of show --body, or a hyphen to read standard input. For the letter of another program, start from show --original, and use --queue to send it elsewhere',
   ),
 )
+  .addOption(stateOption())
+  .option('--rename <old=new>', 'renames a field, as in body.qty=body.quantity. It can be repeated', addValue)
+  .option(
+    '--set <field=value>',
+    'sets a field, as in body.currency=CHF, and keeps its type. To choose the type, give JSON, as in body.quantity:=2. It can be repeated',
+    addValue,
+  )
+  .option('--unset <field>', 'removes a field, such as header.x-test. It can be repeated', addValue)
+  .addOption(
+    new Option('--from <file>', 'applies the changes in an export, or in standard input if the file is a hyphen')
+      .argParser(readFilter)
+      .conflicts(['rename', 'set', 'unset']),
+  )
   .option(
     '--header <name=value>',
-    "sets a header of another program's letter, or removes it if there is no =. It can be repeated",
-    (text: string, earlier: EditOptions['header']) => {
+    'for one letter of another program: sets a header, or removes it if there is no =. It can be repeated',
+    (text: string, earlier: CorrectOptions['header']) => {
       const [name = '', ...value] = text.split('=');
       return { ...earlier, [name]: value.length > 0 ? value.join('=') : null };
     },
   )
-  .option('--queue <name>', "sends another program's letter to this queue instead")
-  .option('--comment <text>', 'the reason, for the history of the dead letter')
   .option(
     '--cycle <number>',
-    'refuses the edit if someone else has redriven the dead letter since you saw this cycle in its details',
+    'for one letter: refuses the edit if someone else has redriven it since you saw this cycle in its details',
     readCycle,
   )
-  .action((id: string, file: string | undefined, options: EditOptions) =>
-    inTerminal(options, async (terminal) => (await changes()).editLetter(terminal, id, file, options)),
+  .action((words: string[], options: CorrectOptions) =>
+    inTerminal(options, async (terminal) => (await import('./desk/correct.ts')).editLetters(terminal, words, options)),
   );
 
 withWait(

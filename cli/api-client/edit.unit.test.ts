@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
-import { editLetter } from './changes.ts';
+import { editLetter } from './edit.ts';
 import { serveRequests } from './client.fixture.ts';
 import { runAction } from './terminal.fixture.ts';
 

@@ -5,7 +5,7 @@ import { reasonOf } from '../../messages/foreign-death.ts';
 import { titleOfSource } from '../../messages/source-title.ts';
 import { EXIT, WebError } from './client.ts';
 import type { ExportedLetter, ExportPage } from '../../apis/web/dead-letters/export.ts';
-import type { LetterPage } from '../../apis/web/dead-letters/dead-letters.ts';
+import type { LetterCounts, LetterPage } from '../../apis/web/dead-letters/dead-letters.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
@@ -19,7 +19,7 @@ import {
   foreignFields,
   startOfBody,
 } from '../desk/letter.ts';
-import { list, mistake, noteUnread, type Page, printList } from './lists.ts';
+import { list, mistake, noteOnSearch, type Page, printList } from './lists.ts';
 import { attemptLines, relativeLines, stackLines, queuePositionOf } from './messages.ts';
 import {
   CAUSE_COLUMNS,
@@ -44,8 +44,13 @@ function stateOf({ state, holds_wait: holds, fate }: Letter): string {
 }
 
 /** A narrow table prints its texts below the row and without their titles, so each of our reasons has a label. */
-const noteOn = ({ not_retried: notRetried, fate }: Letter): string =>
-  [notRetried && `not retried: ${notRetried.why}`, fate?.why && `${FATE_NAMES[fate.state]}: ${fate.why}`]
+const noteOn = ({ known, not_corrected: notCorrected, not_retried: notRetried, fate }: Letter): string =>
+  [
+    known && `known: ${known.note}`,
+    notCorrected && `not corrected: ${notCorrected}`,
+    notRetried && `not retried: ${notRetried.why}`,
+    fate?.why && `${FATE_NAMES[fate.state]}: ${fate.why}`,
+  ]
     .filter(Boolean)
     .join('; ');
 
@@ -68,7 +73,27 @@ const COLUMNS: Column<Letter>[] = [
 ];
 
 const notALetter = (id: string) =>
-  mistake(`Message ${id} is neither dead nor discarded. "order-ingestion messages show ${id}" shows its state.`);
+  mistake(
+    `There is no dead, retrying or discarded letter ${id}. If the ID is right, "order-ingestion messages show ${id}" shows its state.`,
+  );
+
+/** Says how many letters of a filter are in each state, if any is retrying. Counting a search for the others can take long. */
+async function noteStates({ web, note }: Terminal, filter: Filter): Promise<void> {
+  if (filter.state === 'discarded') return;
+  const count = (state: string) =>
+    web.get<Static<typeof LetterCounts>>('/v0/dead-letters/counts', { ...filter, state });
+  try {
+    const { retrying } = await count('retrying');
+    if (retrying === 0 && filter.state === 'dead') return;
+    const { dead } = await count('dead');
+    const isPart = filter.state === 'dead' || (filter.state === 'retrying' && dead > 0);
+    const advice = isPart ? ' To select both, use --state dead,retrying.' : '';
+    note(`The filter matches ${number(dead)} dead and ${counted(retrying, 'retrying letter')}.${advice}`);
+  } catch (error) {
+    if (!(error instanceof WebError)) throw error;
+    note(`The letters could not be counted by state. ${error.message}`);
+  }
+}
 
 export async function listLetters(
   terminal: Terminal,
@@ -77,8 +102,12 @@ export async function listLetters(
 ): Promise<number> {
   const ids = readIds(given, options);
   const shown = { ...LETTERS, columns: COLUMNS };
-  if (ids.length === 0)
-    return list(terminal, { ...shown, query: await readFilter(terminal, options), limit: options.limit });
+  if (ids.length === 0) {
+    const query = await readFilter(terminal, options);
+    const code = await list(terminal, { ...shown, query, limit: options.limit });
+    await noteStates(terminal, query);
+    return code;
+  }
   const rows: Letter[] = [];
   for (const id of ids) {
     const [letter] = (await terminal.web.get<Page<'dead_letters', Letter>>(LETTERS.path, { message_id: id }))
@@ -90,8 +119,11 @@ export async function listLetters(
 }
 
 export async function listCauses(terminal: Terminal, options: FilterOptions & ListOptions): Promise<number> {
-  const causes = await readCauses(terminal, await readFilter(terminal, options), options.limit);
-  return printList(terminal, causes, { field: 'causes', columns: CAUSE_COLUMNS, none: LETTERS.none });
+  const query = await readFilter(terminal, options);
+  const causes = await readCauses(terminal, query, options.limit);
+  const code = printList(terminal, causes, { field: 'causes', columns: CAUSE_COLUMNS, none: LETTERS.none });
+  await noteStates(terminal, query);
+  return code;
 }
 
 export interface ShowOptions extends FilterOptions {
@@ -110,7 +142,7 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
     const query = { ...(await readFilter(terminal, options)), limit: 1 };
     const found = await web.get<Static<typeof LetterPage>>(LETTERS.path, query);
     id = found.dead_letters[0]?.message_id;
-    noteUnread(terminal, found.unread);
+    noteOnSearch(terminal, found);
     if (id === undefined) throw mistake(LETTERS.none);
   }
   if (options.body || options.original) {
@@ -129,6 +161,7 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
         ['cause', cause && shortId(cause)],
         ['error', letter.error_message],
         ...factFields(letter),
+        ['not corrected', letter.not_corrected],
         ['cycle', String(letter.cycle)],
         ['redrive', letter.sends_back && letter.state === 'dead' ? forecastIn(letter) : null],
       ],
@@ -192,12 +225,15 @@ export async function exportLetters(
   const queries: Filter[] =
     ids.length > 0 ? ids.map((id) => ({ message_id: id })) : [await readFilter(terminal, options)];
   let [count, allUnread] = [0, 0];
+  let hint: string | undefined;
   for (const query of queries) {
     let after: string | undefined;
     do {
       const read = () => web.get<ExportPage>('/v0/dead-letters/export', { ...query, after });
       // Don't retry the first request, so that a wrong URL fails fast.
-      const { dead_letters: letters, unread = 0, next } = await (count === 0 ? read() : persist(read));
+      const page = await (count === 0 ? read() : persist(read));
+      const { dead_letters: letters, unread = 0, next } = page;
+      hint ??= page.hint;
       if (typeof query.message_id === 'string' && letters.length === 0) throw notALetter(query.message_id);
       let lines = '';
       for (const letter of letters) {
@@ -217,7 +253,8 @@ export async function exportLetters(
   }
   progress.clear();
   terminal.note(`Exported ${counted(count, 'letter')}.`);
-  noteUnread(terminal, allUnread);
+  noteOnSearch(terminal, { unread: allUnread, hint });
+  if (ids.length === 0) await noteStates(terminal, queries[0] ?? {});
   return EXIT.ok;
 }
 

@@ -34,10 +34,13 @@ export interface Listed<Row> {
   /** Whether there are more rows than the limit. */
   more: boolean;
   /** How many further letters might match, if the server could look into their body. */
-  unread?: number;
+  unread?: number | undefined;
+  /** Names the fields of a condition that no letter has. */
+  hint?: string | undefined;
 }
 
-export function noteUnread({ note }: Terminal, unread = 0): void {
+export function noteOnSearch({ note }: Terminal, { unread = 0, hint }: Pick<Listed<never>, 'unread' | 'hint'>): void {
+  if (hint !== undefined) note(hint);
   if (unread > 0)
     note(
       `We could not look into ${counted(unread, 'letter')}. Bodies need a login, and some are hidden, too large or not JSON.`,
@@ -52,16 +55,16 @@ export async function readList<Row, Answer = unknown>(
 ): Promise<Listed<Row> & { last: Answer }> {
   const rows: Row[] = [];
   let unread = 0;
+  let hint: string | undefined;
   for (let after: string | undefined; ;) {
     const asked: Query = { ...query, after, limit: Math.min(PAGE, limit - rows.length) };
-    const page: Answer & { next: string | null; unread?: number } & Record<string, unknown> = await web.get(
-      path,
-      asked,
-    );
+    const page: Answer & { next: string | null; unread?: number; hint?: string } & Record<string, unknown> =
+      await web.get(path, asked);
     onPage?.(page);
     rows.push(...(page[field] as Row[]));
     unread += page.unread ?? 0;
-    if (page.next === null || rows.length >= limit) return { rows, more: page.next !== null, unread, last: page };
+    hint ??= page.hint;
+    if (page.next === null || rows.length >= limit) return { rows, more: page.next !== null, unread, hint, last: page };
     after = page.next;
   }
 }
@@ -69,14 +72,14 @@ export async function readList<Row, Answer = unknown>(
 /** Prints a list as a table, or as JSON with the rows under `field`. `none` is the text for an empty list. */
 export function printList<Row>(
   terminal: Terminal,
-  { rows, more, unread }: Listed<Row>,
+  { rows, more, unread, hint }: Listed<Row>,
   { field, columns, none }: { field: string; columns: readonly Column<Row>[]; none: string },
 ): number {
-  terminal.print({ [field]: rows, more, ...(unread && { unread }) }, () =>
+  terminal.print({ [field]: rows, more, ...(unread && { unread }), ...(hint && { hint }) }, () =>
     rows.length === 0 ? [none] : table(columns, rows, terminal.width),
   );
   if (more) terminal.note(`These are the first ${number(rows.length)}. --limit shows more.`);
-  noteUnread(terminal, unread);
+  noteOnSearch(terminal, { unread, hint });
   return EXIT.ok;
 }
 

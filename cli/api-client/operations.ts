@@ -35,7 +35,9 @@ const stateOf = (operation: Operation): string => (isWorking(operation) ? 'runni
 
 function exitCodeOf(operation: Operation): number {
   if (isWorking(operation) || operation.state === 'paused') return EXIT.inProgress;
-  return operation.state === 'done' && operation.messages.dead_again === 0 ? EXIT.ok : EXIT.wrong;
+  return operation.state === 'done' && operation.messages.dead_again === 0 && !operation.messages.not_corrected
+    ? EXIT.ok
+    : EXIT.wrong;
 }
 
 type Outcomes = Pick<Operation['messages'], 'dead_again' | 'not_sent' | 'unknown'>;
@@ -60,12 +62,18 @@ const reasonLines = (reasons: Operation['reasons'] = [], width: number): string[
     wrap(`${number(count)} ${fate === 'unknown' ? 'of unknown fate' : 'not sent'}: ${why}`, width, '  '),
   );
 
+const refusalLines = ({ refusals = [] }: Operation, width: number): string[] =>
+  refusals.flatMap(({ why, count }) =>
+    wrap(`NOT CORRECTED: ${counted(count, 'letter stays', 'letters stay')} dead, because ${why}.`, width),
+  );
+
 function countsOf(operation: Operation): string {
   const { total, waiting, sent, stored, not_sent: notSent = 0, unknown = 0, skipped } = operation.messages;
   const others = {
     'dead again': diedIn(operation.messages),
     'not sent': notSent,
     'of unknown fate': unknown,
+    'not corrected': operation.messages.not_corrected ?? 0,
     'in flight': pendingIn(operation),
     'not started': waiting,
     skipped,
@@ -125,6 +133,7 @@ async function report(terminal: Terminal, first: Operation, { wait, timeout }: W
         ['comment', operation.comment],
         ['kinds', kinds.join(', ')],
         ['to queue', operation.to],
+        ['changes', operation.changes && (operation.changes.join(', ') || 'those of a file')],
         ['filter', filter && describeFilter(filter)],
         [
           'canary',
@@ -138,7 +147,9 @@ async function report(terminal: Terminal, first: Operation, { wait, timeout }: W
       terminal.width,
     ),
     // If the wait was interrupted, the next steps have already been printed to stderr.
-    ...(wait && isWorking(operation) ? [] : ['', ...verdictOf(operation, terminal)]),
+    ...(wait && isWorking(operation)
+      ? []
+      : ['', ...refusalLines(operation, terminal.width), ...verdictOf(operation, terminal)]),
   ]);
   return operation;
 }
@@ -186,7 +197,11 @@ function verdictOf(operation: Operation, { command, width }: Terminal): string[]
       ...ofUnknown,
     ];
   }
-  return say(messages.skipped > 0 ? 'Done. The skipped letters had been changed in the meantime.' : 'Done.');
+  if (messages.skipped === 0) return say('Done.');
+  const ofRetries = operation.filter?.state
+    ? ', or were with their service for a retry. Repeat the command for those that have failed again'
+    : '';
+  return say(`Done. The skipped letters had been changed in the meantime${ofRetries}.`);
 }
 
 /** Resolves with the operation once it has ended or paused, or when the user stops waiting. */

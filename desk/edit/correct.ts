@@ -10,6 +10,7 @@ import { viewOfLetter } from '../fields/view.ts';
 import { messageOfLetter } from '../frameworks/message.ts';
 import type { StoredLetter } from '../letter.ts';
 import { isDeliveryCount, LETTER_HEADER } from '../read/identity.ts';
+import { OF_BROKER } from '../send/properties.ts';
 import { isShortText } from '../send/target.ts';
 import { editedBytes } from './body.ts';
 import { applyToBody, type Change } from './body-rules.ts';
@@ -31,8 +32,6 @@ interface Applied {
   inHeaders: HeaderChange[];
   kept: Kept;
 }
-
-const OF_BROKER = /^(x-(death$|first-death-|last-death-)|B?CC$)/;
 
 function faultOfHeader({ sendsBack }: AnyKind, field: string): string | undefined {
   const name = nameIn(field);

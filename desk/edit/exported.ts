@@ -5,6 +5,7 @@ import { documentOf, writeDocument } from '../fields/document.ts';
 import { fromBase64 } from '../frameworks/values.ts';
 import type { StoredLetter } from '../letter.ts';
 import { openStoredBody } from './body.ts';
+import { isFree } from './edit.ts';
 import {
   fieldsIn,
   hasNewDuplicate,
@@ -27,7 +28,7 @@ function requireSame(old: JsonNode, now: JsonNode, editable: readonly string[], 
   const changed = names.find((name) => !editable.includes(name) && !isSame(olds.get(name), nows.get(name)));
   if (changed !== undefined)
     throw new BodyError(
-      `${prefix}${changed} differs from the letter, and only data, received.headers and received.bytes can be changed. If the letter has died again, export it again`,
+      `${prefix}${changed} differs from the letter, and only data, received.headers and received.bytes can be changed`,
     );
 }
 
@@ -52,11 +53,16 @@ function ruleOfHeader(name: string, old: JsonNode | undefined, now: JsonNode): R
   return { action: 'set', field, value, isJson: !keepsType };
 }
 
-function rulesOfHeaders(old: JsonNode | undefined, now: JsonNode | undefined): Rule[] {
+function rulesOfHeaders(
+  old: JsonNode | undefined,
+  now: JsonNode | undefined,
+  counts: (name: string) => boolean,
+): Rule[] {
   if (isSame(old, now)) return [];
   if (!isObject(old) || !isObject(now)) throw new BodyError('received.headers must remain an object');
   if (hasNewDuplicate(old, now)) throw new BodyError('received.headers has a key twice');
-  const [olds, nows] = [fieldsIn(old), fieldsIn(now)];
+  const headersIn = (node: JsonNode) => new Map([...fieldsIn(node)].filter(([name]) => counts(name)));
+  const [olds, nows] = [headersIn(old), headersIn(now)];
   const renames = renamesIn(olds, nows);
   const targets = new Set(renames.values());
   const changed = [...nows].filter(([name, value]) => !targets.has(name) && !isSame(olds.get(name), value));
@@ -80,35 +86,42 @@ function rulesOfBytes(letter: StoredLetter, old: JsonNode | undefined, now: Json
   return body.text === current.text ? [] : [{ action: 'replace', field: 'body', value: body.text }];
 }
 
-function rulesOf(kind: AnyKind, letter: StoredLetter, bodyText: string, source: string | undefined): Rule[] {
+interface Row {
+  /** The one in the letter's row of `messages`. */
+  source: string;
+  /** A retry changes a letter's route and some of its headers, so we then leave those out of the comparison. */
+  hasDiedSince?: boolean;
+}
+
+function rulesOf(kind: AnyKind, letter: StoredLetter, bodyText: string, { source, hasDiedSince }: Row): Rule[] {
   const now = { text: bodyText.trim() };
   if (!isJsonText(bodyText) || !isObject(now)) throw new BodyError('the field body of its line is not a JSON object');
   if (isDeeperThan(JSON.parse(bodyText), DEEPEST_NESTING + 1)) throw new BodyError('its line is nested too deeply');
-  const old = { text: writeDocument(documentOf(kind, letter, source ?? '')).toString() };
+  const old = { text: writeDocument(documentOf(kind, letter, source)).toString() };
   const [was = { text: '{}' }, is] = [valueIn(old, 'received'), valueIn(now, 'received')];
   if (!isObject(is)) throw new BodyError('its line lacks the field received');
-  requireSame(old, now, ['data', 'received', ...(source === undefined ? ['origin'] : [])]);
-  requireSame(was, is, ['headers', 'bytes'], 'received.');
+  requireSame(old, now, ['data', 'received']);
+  if (!hasDiedSince) requireSame(was, is, ['headers', 'bytes'], 'received.');
   const ofData = rulesOfData(valueIn(old, 'data'), valueIn(now, 'data'));
   const ofBytes = rulesOfBytes(letter, valueIn(was, 'bytes'), valueIn(is, 'bytes'));
   if (ofData.length > 0 && ofBytes.length > 0)
     throw new BodyError('both data and received.bytes differ from the letter. Export it again, and change only one');
-  return [...ofData, ...ofBytes, ...rulesOfHeaders(valueIn(was, 'headers'), valueIn(is, 'headers'))];
+  const counts = (name: string) => !hasDiedSince || isFree(kind, letter, name);
+  return [...ofData, ...ofBytes, ...rulesOfHeaders(valueIn(was, 'headers'), valueIn(is, 'headers'), counts)];
 }
 
 /**
  * Compares `bodyText`, the field `body` of an exported line, with the export that the letter would have now. Returns no rules if nothing
- * has changed. A refusal fits after "it was not corrected, because". `source` is the one in the letter's row of `messages`. Without it,
- * the field `origin` is not compared.
+ * has changed. A refusal fits after "it was not corrected, because".
  */
 export function rulesFromExport(
   kind: AnyKind,
   letter: StoredLetter,
   bodyText: string,
-  source?: string,
+  row: Row,
 ): { rules: Rule[] } | { refusal: string } {
   try {
-    return { rules: rulesOf(kind, letter, bodyText, source) };
+    return { rules: rulesOf(kind, letter, bodyText, row) };
   } catch (error) {
     if (isBodyError(error)) return { refusal: error.message };
     throw error;

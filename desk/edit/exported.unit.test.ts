@@ -21,7 +21,7 @@ function reimported(parts: LetterParts, change: Change, hide?: string[]) {
   const letter = letterWith(parts);
   const line = JSON.parse(writeDocument(documentOf(kind, letter, 'queue:billing.dlq')).toString()) as Line;
   change(line);
-  const found = rulesFromExport(kind, letter, JSON.stringify(line, null, 2), 'queue:billing.dlq');
+  const found = rulesFromExport(kind, letter, JSON.stringify(line, null, 2), { source: 'queue:billing.dlq' });
   if ('refusal' in found) throw new Error(found.refusal);
   if (found.rules.length === 0) return undefined;
   const result = correctLetter(kind, letter, JSON.parse(JSON.stringify(found.rules)) as Rule[]);
@@ -60,7 +60,9 @@ test.each([
 test('a long number that an editor has changed in its last digit counts as changed', () => {
   const [kind, letter] = [deadLettersOf('billing.dlq'), letterWith({ body: `{"id":${A}}` })];
   const line = writeDocument(documentOf(kind, letter, 'queue')).toString();
-  expect(rulesFromExport(kind, letter, line.replace(A, B))).toMatchObject({ rules: [{ field: 'body.id', value: B }] });
+  expect(rulesFromExport(kind, letter, line.replace(A, B), { source: 'queue:billing.dlq' })).toMatchObject({
+    rules: [{ field: 'body.id', value: B }],
+  });
 });
 
 test.each([

@@ -4,7 +4,7 @@ import type { Operation } from '../../db/destination/dead-letters/operations.ts'
 import type { Pool } from '../../db/pool.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
 import type { StoredLetter } from '../letter.ts';
-import { canBeEdited, saveEdit } from '../store/edits.ts';
+import { canBeEdited, recordEdit, saveEdits } from '../store/edits.ts';
 import { writeFields } from '../store/fields.ts';
 import { findQueueIds } from '../store/queues.ts';
 
@@ -23,14 +23,15 @@ export async function startLetterEdit(
 ): Promise<Operation | EditRefusal> {
   const { messageId, sendTo } = letter;
   const idOf = await findQueueIds(pool, kind.name, [returnsTo, sendTo ?? returnsTo]);
-  const queues = { chosen: sendTo === undefined ? undefined : idOf(sendTo), returnsTo: idOf(returnsTo) };
+  const queues = { chosenQueue: sendTo === undefined ? undefined : idOf(sendTo), returnsTo: idOf(returnsTo) };
   return startEditWith(
     pool,
     { ...request, messageId },
     {
       check: async (client) => ((await canBeEdited(client, letter)) ? undefined : { refused: 'changed' }),
       async save(client, operationId) {
-        await saveEdit(client, operationId, letter, queues);
+        await recordEdit(client, operationId, messageId);
+        await saveEdits(client, operationId, [{ letter, ...queues }]);
         await writeFields(client, kind, [letter]);
       },
     },

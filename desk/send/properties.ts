@@ -22,7 +22,7 @@ export interface Changes {
   keepsCounters?: boolean;
 }
 
-const OF_BROKER = /^(x-(death$|first-death-|last-death-)|B?CC$)/;
+export const OF_BROKER = /^(x-(death$|first-death-|last-death-)|B?CC$)/;
 
 /**
  * Returns the broker's reason if it has dead-lettered the message from the queue in which it died. The service has then added no headers.

@@ -2,13 +2,8 @@ import { randomUUID } from 'node:crypto';
 import Type, { type Static } from 'typebox';
 import { ApiError } from '../../apis/http/errors.ts';
 import type { HttpServer } from '../../apis/http/http-server.ts';
-import {
-  DiscardCommand,
-  EditCommand,
-  editOf,
-  RedriveCommand,
-  RestoreCommand,
-} from '../../apis/web/dead-letters/commands.ts';
+import { DiscardCommand, RedriveCommand, RestoreCommand } from '../../apis/web/dead-letters/commands.ts';
+import { EditCommand, editOf } from '../../apis/web/dead-letters/edit.ts';
 import { NO_FATES } from '../../db/destination/dead-letters/fates.ts';
 import { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
 import {
@@ -37,6 +32,7 @@ function startOperation(letters: readonly MadeUpLetter[], ordered: Ordered): Mad
       state: 'running',
       waitsFor: null,
       hasIds: false,
+      notCorrected: 0,
       body: null,
       queues: [],
       onlyLetters: false,

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { editOf } from '../../apis/web/dead-letters/commands.ts';
+import { editOf } from '../../apis/web/dead-letters/edit.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import { startEdit, startOperation, type Command } from '../../db/destination/dead-letters/commands.ts';
 import { readOperation, readWorstError, type Operation } from '../../db/destination/dead-letters/operations.ts';

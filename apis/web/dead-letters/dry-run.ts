@@ -2,6 +2,7 @@
 import Type, { type Static } from 'typebox';
 import type { Command } from '../../../db/destination/dead-letters/commands.ts';
 import { countUnknownAmong, hasIdAmong } from '../../../db/destination/dead-letters/fates.ts';
+import { isSentAgain } from '../../../db/destination/dead-letters/operations.ts';
 import { type Preview, previewCommand, readSelected } from '../../../db/destination/dead-letters/previews.ts';
 import { readLosses } from '../../../db/destination/recovery/losses.ts';
 import type { Pool } from '../../../db/pool.ts';
@@ -14,20 +15,26 @@ import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { byKind, sumOf } from '../by-kind.ts';
 import { named, shown } from '../schemas.ts';
-import { Unread } from './filter.ts';
+import { Hint, Unread } from './filter.ts';
 import { checkersIn } from '../desk/checkers.ts';
 import { Candidates, Caveat, type Forecast, forecastOf, Target } from '../desk/forecast.ts';
 import { type Operator, requireTarget } from '../desk/redirect.ts';
-import { UnknownFates } from './selection.ts';
+import { Corrections, previewCorrection } from '../desk/corrections.ts';
+import { RetryingLeftOut, UnknownFates } from './selection.ts';
+import { createTally } from './tally.ts';
 
 export const DryRunAnswer = named('DryRunAnswer', {
-  count: Type.Integer({ description: 'Number of selected dead letters.' }),
+  count: Type.Integer({ description: 'Number of selected letters.' }),
+  retrying: Type.Optional(Type.Integer({ description: 'How many of them are retrying. Missing if 0.' })),
   preview: Type.String({
     description:
       'Add this to `selection`, so that the operation takes only the letters that were counted. It lasts for a day.',
   }),
   unread: Unread,
   unknown_fates: UnknownFates,
+  retrying_left_out: RetryingLeftOut,
+  hint: Hint,
+  corrections: Type.Optional(Corrections),
   sources: Type.Array(Type.Object({ source: Type.String(), count: Type.Integer() })),
   kinds: Type.Array(
     Type.Object({
@@ -95,11 +102,17 @@ const MAY_BE_SENT = {
 
 export async function dryRun(command: Command, context: Context, givenUp: AbortSignal): Promise<Answer> {
   const { kinds, pool } = context;
-  const { id, causes, ...counted } = await previewCommand(pool, command, givenUp);
+  const { id, causes, retrying, ...counted } = await previewCommand(pool, command, givenUp);
   if (command.to) await requireTarget(command.to, counted.kinds, context);
   const selection = { scope: command.selection.scope, counted: { by: 'preview', id, listed: counted.count } } as const;
+  const { correction } = command;
+  const corrections =
+    correction &&
+    (await previewCorrection({ pool, kinds, signal: givenUp }, { ...command, selection, correction }, counted.kinds));
   return {
     ...counted,
+    ...(retrying > 0 && { retrying }),
+    ...(corrections && { corrections }),
     preview: id,
     kinds: byKind(counted.kinds, kinds).map(([kind, own]) => ({
       kind,
@@ -107,7 +120,7 @@ export async function dryRun(command: Command, context: Context, givenUp: AbortS
       sends_back: isForeign(kinds, kind),
     })),
     causes: causes.map((cause) => ({ ...shown(cause), cause: causeOf(cause.errorMessage) })),
-    ...(command.act === 'redrive' && (await checkLetters({ ...command, selection }, counted.kinds, context, givenUp))),
+    ...(isSentAgain(command.act) && (await checkLetters({ ...command, selection }, counted.kinds, context, givenUp))),
   };
 }
 
@@ -159,15 +172,6 @@ async function checkLetters(
 function commonTo([first = [], ...others]: readonly string[][]): string[] {
   const sets = others.map((list) => new Set(list));
   return first.filter((item) => sets.every((set) => set.has(item)));
-}
-
-function createTally<T>(keyOf: (item: T) => string) {
-  const counts = new Map<string, T & { count: number }>();
-  return {
-    add: (item: T, times = 1) =>
-      counts.set(keyOf(item), { ...item, count: (counts.get(keyOf(item))?.count ?? 0) + times }),
-    top: (limit: number) => [...counts.values()].sort((a, b) => b.count - a.count).slice(0, limit),
-  };
 }
 
 async function* eachLetter(pool: Pool, messageIds: readonly string[]): AsyncGenerator<StoredLetter> {

@@ -58,6 +58,9 @@ export const Letter = named('Letter', {
   ...Type.Partial(Type.Object(ForeignFields)).properties,
   ...Death,
   ...FactFields.properties,
+  not_corrected: Type.Optional(
+    Type.String({ description: 'Why the last edit of many letters has left it unchanged.' }),
+  ),
   cause_key: Type.String(),
   title: nullable(Type.String(), 'Null if the body has none.'),
   cycle: Type.Integer({ description: 'Number of redrives.' }),

@@ -1,5 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
+import { countRefused } from '../../../db/destination/dead-letters/corrections.ts';
 import { askedFilter } from '../../../db/destination/dead-letters/selection.ts';
 import {
   countFates,
@@ -27,11 +28,11 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { FOR_TEAMS } from '../access/guard.ts';
 import { currentName, KindAsked, namesAsked } from '../by-kind.ts';
 import type { Services } from '../services.ts';
-import { LetterFilter, Unread } from './filter.ts';
+import { Hint, LetterFilter, Unread } from './filter.ts';
 import { FateName } from '../desk/letter-facts.ts';
 import { chosenAccess, queueFields } from '../desk/queue-choice.ts';
 import { Death } from './letter.ts';
-import { UnknownFates } from './selection.ts';
+import { RetryingLeftOut, UnknownFates } from './selection.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 
@@ -97,9 +98,16 @@ export const Operation = named('Operation', {
     LetterFilter,
     'Null if messages were selected by ID, or with `again`. The values of `q` and `where` are not recorded, because they may name a person.',
   ),
-  /** Only the response that starts the operation has these two. */
+  changes: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'For an edit of many letters, its rules without their values. Empty for an upload.',
+    }),
+  ),
+  /** Only the response that starts the operation has these four. */
   unread: Unread,
   unknown_fates: UnknownFates,
+  retrying_left_out: RetryingLeftOut,
+  hint: Hint,
   rate: nullable(Type.Integer(), 'Maximum number of messages per second. Null if unlimited.'),
   canary: nullable(
     Type.Object({
@@ -121,13 +129,22 @@ export const Operation = named('Operation', {
       }),
       dead_again: Type.Integer({ description: `Messages that are dead letters again. ${DEAD_AGAIN}` }),
       ...fateFields,
+      not_corrected: Type.Optional(
+        Type.Integer({ description: "Letters that stay dead, because an edit's rules did not apply. Missing if 0." }),
+      ),
       skipped: Type.Integer({
-        description: 'Messages that were skipped, because they had changed since they were counted.',
+        description:
+          'Messages that were skipped, because they had changed since they were counted, or were with their service for a retry.',
       }),
     },
     { description: 'A cancelled operation does not touch its waiting messages.' },
   ),
   reasons: Reasons,
+  refusals: Type.Optional(
+    Type.Array(Type.Object({ why: Type.String(), count: Type.Integer() }), {
+      description: 'The five most frequent reasons for `not_corrected`, largest first. Missing if there are none.',
+    }),
+  ),
 });
 const operationSchema = {
   tags,
@@ -212,7 +229,8 @@ export function registerOperations(
     const fates = (known ?? (await readFates([operation]))).get(operation.id);
     const maySend = operation.underWay > 0 && operation.state !== 'done';
     const unsent = maySend ? await countUnsent(pool, operation.id) : 0;
-    return shownOperation(operation, kinds, fates, await explainStop(operation, fates), unsent);
+    const refusals = operation.notCorrected > 0 && { refusals: await countRefused(pool, operation.id) };
+    return { ...shownOperation(operation, kinds, fates, await explainStop(operation, fates), unsent), ...refusals };
   }
 
   /** Rejects with an `ApiError` unless the operation exists, and the caller has this role on all its queues. */
@@ -306,16 +324,17 @@ export function shownOperation(
   step: Step = NO_FATES,
   unsent = 0,
 ): Static<typeof Operation> {
-  const { waitsForQueue, to, ...rest } = operation;
+  const { waitsForQueue, to, changes, notCorrected: refused, ...rest } = operation;
   // The filter of `again` is not about dead letters, so it would read as if the operation had taken those.
   const filter = operation.again ? null : operation.filter;
   const { state, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
   const hasOnlyLetters = operation.kinds.length > 0 && operation.kinds.every((name) => isForeign(kinds, name));
-  const untaken = state === 'done' ? 0 : Math.max(0, total - taken);
+  const untaken = state === 'done' ? 0 : Math.max(0, total - taken - refused);
   // The unsent letters are counted a moment after the operation was read.
   const withSender = Math.min(unsent, operation.underWay);
   return {
-    ...shown({ ...rest, body: null }),
+    ...shown({ ...rest, body: null, rules: null }),
+    ...(changes && { changes }),
     ...(operation.waitsFor !== null && waitsForQueue && { waits_for_queue: waitsForQueue }),
     kind: operation.act,
     kinds: [...new Set(operation.kinds.map((name) => currentName(name, kinds)))].sort(),
@@ -334,12 +353,13 @@ export function shownOperation(
         : null,
     canary: maxDeadShare === null ? null : { max_dead_share: maxDeadShare, step: operation.canaryStep ?? 1 },
     messages: {
-      total: Math.max(total, taken),
+      total: Math.max(total, taken + refused),
       waiting: untaken + withSender,
       sent: taken - withSender,
       stored: operation.stored,
       ...partsOf(deadAgain, fates),
-      skipped: Math.max(0, total - taken - untaken),
+      ...(refused > 0 && { not_corrected: refused }),
+      skipped: Math.max(0, total - taken - refused - untaken),
     },
     ...reasonsOf(fates),
   };

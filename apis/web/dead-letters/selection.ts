@@ -160,13 +160,16 @@ export async function nothingSelected(
     return refusal(
       `Nothing was redriven. The filter only matches ${counted(unknown, 'letter')} of unknown fate, which the service may have processed already. Check that, and select such letters by ID or with --fate unknown.${ofUnread}`,
     );
+  if (command.correction?.upload)
+    return refusal('None of the changed letters is dead or retrying, and selected. Export them again.');
   if (retrying > 0)
     return refusal(
       `No dead letter matches the filter, but ${counted(retrying, 'retrying letter does', 'retrying letters do')}.${ofUnread} To ${act} retrying letters, add --state dead,retrying.`,
     );
   if (selection.filter || !selection.messageIds) {
     const state = statesTakenBy(command).replaceAll('_', ' ');
-    return refusal(`No letter in state ${state} matches the filter.${ofUnread} ${hint ?? 'Change the filter.'}`);
+    const which = command.correction ? 'letter of another program' : 'letter';
+    return refusal(`No ${which} in state ${state} matches the filter.${ofUnread} ${hint ?? 'Change the filter.'}`);
   }
   const states = [...new Set((await readStates(pool, selection.scope, selection.messageIds)).values())];
   if (states.length === 0)
@@ -175,6 +178,8 @@ export async function nothingSelected(
       'LETTER_UNKNOWN',
       `None of these messages exists. Check the IDs.${retentionHint(kinds, 'them')}`,
     );
+  if (command.correction && states.includes('dead'))
+    return refusal('Only the letters of other programs can be edited by rules. Edit a job with a file.');
   const message = `To ${act} letters, they have to be ${TAKES[act]}, but these are ${states.sort().join(', ')}.`;
   const maySendAgain = act === 'redrive' && states.includes('stored') && namesOfForeign(kinds).length > 0;
   const advice = maySendAgain ? ' To send the letter of another program once more, use the option "again".' : '';

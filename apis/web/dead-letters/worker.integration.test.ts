@@ -13,7 +13,7 @@ import { inTransaction } from '../../../db/pool.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { startTcpProxy, through } from '../../../test/harness/tcp-proxy.ts';
 import { drain, installedBroker, messagesIn } from '../../../test/harness/vhosts.ts';
-import { editOf } from './commands.ts';
+import { editOf } from './edit.ts';
 import { bodyOf, createDeskWithLetters, type DeskWithLetters, kinds } from './letters.fixture.ts';
 import { closeGate } from '../../../test/harness/gate.ts';
 

@@ -14,6 +14,7 @@ import {
   readRunning,
 } from '../../../db/destination/dead-letters/operations.ts';
 import { type Lock, withLock } from '../../../db/destination/locks.ts';
+import { changedAmong } from '../../../db/destination/messages/change.ts';
 import type { Pool, PoolClient } from '../../../db/pool.ts';
 import { poolFor } from '../../../db/shared-pool.ts';
 import { requestSends } from '../../../desk/send/request.ts';
@@ -38,6 +39,8 @@ const TIME_SLICE = 1_000;
 /** Each transaction handles at most `STEP` dead letters and `STEP_BYTES` of bodies. */
 const STEP = 1_000;
 const STEP_BYTES = 8 * 1024 * 1024;
+/** The rules of an edit may not apply to the next letters, so even its smallest step reads this many. */
+const FEWEST_TRIED = 100;
 /** A rate-limited operation sends this many batches per second. */
 const BATCHES_PER_SECOND = 10;
 
@@ -130,7 +133,7 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
         if (purgedAt === undefined) return;
       }
       const atOnce = rate === null ? STEP : Math.max(1, Math.ceil(rate / BATCHES_PER_SECOND));
-      const letters = await readNextLetters(pool, operation, Math.min(STEP, atOnce, left), STEP_BYTES);
+      const { letters, save } = await readStep(operation, Math.min(STEP, atOnce, left), { pool, kinds: context.kinds });
       if (letters.length === 0) {
         // The operation can be paused and canceled until its last letter has left.
         if (!(await hasUnsent(pool, id))) await ifUnchanged((client) => finishOperation(client, id));
@@ -145,6 +148,7 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
       const placements = await placementsOf(isSentAgain(act) ? jobs : [], { body, ownIds }, context);
       const changed = await ifUnchanged(async (client) => {
         const acted = await actOn(client, operation, letters, source ?? null, ownIds, placements);
+        await save?.(client, changedAmong(letters, acted));
         if (isSentAgain(act)) await requestSends(client, operation, lettersToSend(letters, acted));
         return acted;
       });
@@ -162,13 +166,36 @@ async function workAt(lock: Lock, id: string, context: WorkerContext): Promise<v
       }
       if (operation.waitsFor !== null && !operation.waitsForQueue)
         await lock.transaction((client) => noteWaiting(client, id, null));
-      if (rate !== null) await pause((letters.length * 1_000) / rate, stop);
+      if (rate !== null) await pause((changed.length * 1_000) / rate, stop);
     } catch (error) {
       if (error instanceof BrokerUnavailableError && !isStopped())
         await lock.transaction((client) => noteWaiting(client, id, error.message));
       throw error;
     }
   }
+}
+
+interface Step {
+  letters: TakenLetter[];
+  /** Stores what else the step changes about these of its letters. */
+  save?: (client: PoolClient, changed: TakenLetter[]) => Promise<void>;
+}
+
+/** Reads the next letters of an operation. An edit of many letters corrects them, and adds those to which its rules don't apply. */
+async function readStep(
+  operation: Operation,
+  wanted: number,
+  context: Pick<Services, 'pool' | 'kinds'>,
+): Promise<Step> {
+  const { id, changes, rules = null, upload = null } = operation;
+  const limit = changes ? Math.max(wanted, FEWEST_TRIED) : wanted;
+  const letters = await readNextLetters(context.pool, operation, limit, STEP_BYTES);
+  if (!changes) return { letters };
+  const { correctStep, saveStep } = await import('../../../desk/edit/bulk.ts');
+  return {
+    letters: await correctStep(context, { rules, upload, changes }, letters, wanted),
+    save: (client, changed) => saveStep(client, context.kinds, id, changed),
+  };
 }
 
 /** Selects the letters of other programs that a step has changed, each with its new cycle. */

@@ -1,10 +1,12 @@
 // A redrive with `to` sends the letters of other programs to a queue that an operator has chosen.
+import type { FastifyRequest } from 'fastify';
 import type { Access } from '../../../desk/teams/access.ts';
 import { Unavailable } from '../../../messages/failure.ts';
 import { type AnyKind, isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { nameInBroker, shownName } from '../../../messages/virtual-hosts.ts';
 import { listOf } from '../../../rabbitmq/hazards/hazard.ts';
 import { ApiError } from '../../http/errors.ts';
+import type { Services } from '../services.ts';
 import { checkersIn } from './checkers.ts';
 
 export interface Operator {
@@ -13,6 +15,11 @@ export interface Operator {
   /** Audits and returns a refusal. */
   refuse: (message: string) => ApiError;
 }
+
+export const operatorOf = (guard: Services['guard'], request: FastifyRequest, access: Access): Operator => ({
+  access,
+  refuse: (message) => guard.refuse(request, message),
+});
 
 interface Context extends Operator {
   kinds: Kinds;

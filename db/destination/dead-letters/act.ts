@@ -1,6 +1,7 @@
 // Applies an operation to its dead letters, one batch at a time.
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import { hasRow, type Pool, type PoolClient } from '../../pool.ts';
+import { saveRefused } from './corrections.ts';
 import { firstLetters } from './dead-letters.ts';
 import { lookAgain } from '../scheduler/pending.ts';
 import { change, changedAmong } from '../messages/change.ts';
@@ -11,7 +12,12 @@ import { type Operation, scopeOf } from './operations.ts';
 import { SHORT_LIST } from './selection.ts';
 import { conditionOfAction, TURN } from './taken.ts';
 
-export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
+export type TakenLetter = KeptMessage & {
+  revision: number;
+  diedAt: string;
+  /** Set if the rules of an edit don't apply to it. */
+  refusal?: string;
+};
 
 const ofOperation = (value: string) => `(select ${value} from ingestion.operations where id = $1)`;
 /**
@@ -76,7 +82,7 @@ export async function actOn(
   placements: ReadonlyMap<string, Placement> = new Map(),
 ): Promise<{ id: string; cycle: number }[]> {
   async function apply(transition: typeof redrive) {
-    const eligible = to === null ? letters : letters.filter(({ isLetter }) => isLetter);
+    const eligible = letters.filter(({ isLetter, refusal }) => refusal === undefined && (to === null || isLetter));
     const selected = eligible.map(({ messageId, revision }) => ({
       messageId,
       revision,
@@ -113,12 +119,14 @@ export async function actOn(
   const isRunning = `select from ingestion.operations where id = $1 and state = 'running' for update`;
   if (!(await hasRow(client, isRunning, [id]))) return [];
   const changed = act === 'rebuild' ? [] : await apply(again ? sendAgain : TRANSITIONS[act]);
+  const refused = letters.flatMap(({ messageId, refusal: why }) => (why === undefined ? [] : { messageId, why }));
+  await saveRefused(client, id, refused);
   const last = letters.at(-1);
   await client.query({
     name: 'note_taken',
-    text: `update ingestion.operations set taken = taken + $2, after_died_at = $3, after_message_id = $4
+    text: `update ingestion.operations set taken = taken + $2, after_died_at = $3, after_message_id = $4, refused = refused + $5
             where id = $1`,
-    values: [id, act === 'rebuild' ? letters.length : changed.length, last?.diedAt, last?.messageId],
+    values: [id, act === 'rebuild' ? letters.length : changed.length, last?.diedAt, last?.messageId, refused.length],
   });
   return changed;
 }

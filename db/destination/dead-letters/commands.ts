@@ -50,7 +50,7 @@ export function countSelected(client: Pool | PoolClient, command: Command) {
 
 /** Lists the letters of a command if its filter cannot tell them later. It then also ends the retries of those that are retrying. */
 async function listLetters(client: PoolClient, command: Command): Promise<string[] | undefined> {
-  if (command.limit === undefined && !command.onlyForeign && !takesRetrying(command)) return undefined;
+  if (command.limit === undefined && !command.correction && !takesRetrying(command)) return undefined;
   const { rows, values } = takenBy(command, 1);
   const text = `select message_id, state = 'waiting' from ${rows} m`;
   const letters = await rowsOf<[id: string, isRetrying: boolean]>(client, { rowMode: 'array', text, values });
@@ -71,17 +71,18 @@ async function readClock(client: PoolClient): Promise<string | undefined> {
  */
 const INSERT = `
   insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again, to_queue, until,
-                                    queues, only_letters, allowed_targets)
+                                    queues, only_letters, allowed_targets, rules, upload, changes)
   select $1, $2, $3, $4, $5,
          case when $6::uuid[] is null then p.message_ids
               else array(select unnest($6) intersect select unnest(coalesce(p.message_ids, $6)) order by 1) end,
          $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12, $13, coalesce($19::timestamptz, p.counted_at, $15::timestamptz),
-         array(select distinct unnest($16::text[] || p.queues) order by 1), $17 and (p.id is null or p.queues is not null), $18
+         array(select distinct unnest($16::text[] || p.queues) order by 1), $17 and (p.id is null or p.queues is not null), $18, $20, $21, $22
     from (select) one left join ingestion.previews p on p.id = $14`;
 
 async function insertOperation(client: PoolClient, command: Command): Promise<Operation | undefined> {
   const { act, selection, actor, comment, rate, maxDeadShare, limit, body = null, again = false, to = null } = command;
   const { counted } = selection;
+  const { correction } = command;
   const countedAt = await readClock(client);
   const counts = await countSelected(client, command);
   if (counts.length === 0 && act !== 'rebuild') return undefined;
@@ -109,11 +110,13 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
     ],
     ...[total, kinds, again, to, counted?.id, countedAt],
     ...[queues, onlyLetters, command.allowedTargets, listedAt],
+    ...[correction?.rules, correction?.upload, correction?.changes],
   ]);
   const operation = await readOperation(client, id);
   const given = Object.entries({
     comment,
     filter: filter ? askedFilter(filter) : null,
+    changes: correction?.changes ?? null,
     limit: limit ?? null,
     rate,
     max_dead_share: maxDeadShare,

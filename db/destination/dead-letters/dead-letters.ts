@@ -4,6 +4,7 @@ import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts
 import { LAST_ID, type Pool, rowsOf } from '../../pool.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { TOTALS_NOW } from '../totals.ts';
+import { WHY_NOT_CORRECTED } from './corrections.ts';
 import { LETTER_FACTS, type LetterFacts } from './fates.ts';
 import { totalsOfQueues } from './letters-sql.ts';
 import type { Scope } from './scope.ts';
@@ -72,6 +73,7 @@ export interface DeadLetterRow extends Death, Partial<Pick<ForeignDeath, 'queue'
   diedAt: Date;
   died: string;
   facts: LetterFacts | null;
+  notCorrected?: string;
 }
 
 /** A pagination cursor. Its timestamp is a string of epoch microseconds, because a `Date` would lose precision. */
@@ -83,12 +85,13 @@ export interface LetterPlace {
 const COLUMNS = `m.message_id as "messageId", ${STATE} as state, m.source, m.kind, ${REASON} as reason, m.error_kind as "errorKind",
   m.error_message as "errorMessage", m.cause_key as "causeKey", m.title, m.cycle, m.attempt, m.died_in as queue, m.died_of as death,
   m.first_seen_at as "firstSeenAt", ${DIED_AT} as "diedAt", (extract(epoch from ${DIED_AT}) * 1000000)::bigint::text as died,
-  ${LETTER_FACTS} as facts`;
+  ${LETTER_FACTS} as facts, ${WHY_NOT_CORRECTED} as "notCorrected"`;
 
 /** Like `rowsOf`, for a query of `COLUMNS`. Only the letters of other programs get a queue. */
 const readRows = async <Row extends DeadLetterRow>(pool: Pool, text: string, values: unknown[]): Promise<Row[]> =>
-  (await rowsOf<Row>(pool, text, values)).map(
-    ({ queue, death, ...row }) => ({ ...row, ...(queue && { queue, death }) }) as Row,
+  (await rowsOf<Omit<Row, 'notCorrected'> & { notCorrected: Buffer | null }>(pool, text, values)).map(
+    ({ queue, death, notCorrected: why, ...row }) =>
+      ({ ...row, ...(queue && { queue, death }), ...(why && { notCorrected: why.toString() }) }) as unknown as Row,
   );
 
 export interface LetterOrder {
@@ -246,6 +249,7 @@ export type LetterDetails = KeptMessage & {
   title: string | null;
   foreign: ForeignDeath | null;
   facts: LetterFacts | null;
+  notCorrected?: string;
   causeKey: string | null;
   errorStack: string | null;
   firstSeenAt: Date;
@@ -261,6 +265,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
     title: string | null,
     foreign: ForeignDeath | null,
     facts: LetterFacts | null,
+    notCorrected: Buffer | null,
     causeKey: string | null,
     errorStack: string | null,
     firstSeenAt: Date,
@@ -272,7 +277,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
       rowMode: 'array',
       text: `
         select m.title, case when m.died_in is not null then json_build_object('queue', m.died_in, 'death', m.died_of) end,
-               ${LETTER_FACTS}, m.cause_key, m.error_stack, m.first_seen_at, b.size, ${MESSAGE_COLUMNS}
+               ${LETTER_FACTS}, ${WHY_NOT_CORRECTED}, m.cause_key, m.error_stack, m.first_seen_at, b.size, ${MESSAGE_COLUMNS}
           from ingestion.messages m left join lateral (
                  select traceparent, progress, life, substring(body from 1 for ${MAX_SHOWN_BYTES}) as body, octet_length(body) as size
                    from ingestion.message_bodies where message_id = m.message_id) b on true
@@ -291,7 +296,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
     }),
   ]);
   if (row === undefined) return undefined;
-  const [title, foreign, facts, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
+  const [title, foreign, facts, why, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
   const message = messageReader()(...columns);
   if (!foreign && events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
   // An `update` event records only the old body. Its new body is the old body of the next event that has one, or else the message's current body.
@@ -300,7 +305,8 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
     if (event.act === 'update') event.bodyAfter = bodyAfter;
     bodyAfter = event.bodyBefore ?? bodyAfter;
   }
-  return { ...message, title, foreign, facts, causeKey, errorStack, firstSeenAt, bodyBytes, events };
+  const notCorrected = why && { notCorrected: why.toString() };
+  return { ...message, ...notCorrected, title, foreign, facts, causeKey, errorStack, firstSeenAt, bodyBytes, events };
 }
 
 /** SQL that checks if message `m` still has an edited body. It does if only redrives followed the edit, since a new version replaces the body. */

@@ -10,7 +10,9 @@ export async function dropLetterContent(client: PoolClient, messageIds: readonly
   await client.query(ofLetters, [messageIds]);
   // This is a second statement, so that it sees the fields of a rebuild for which the first one has waited.
   await client.query(
-    `with edits as (delete from ingestion.letter_edits where ${HAS_ID}) delete from ingestion.letter_fields where ${HAS_ID}`,
+    `with edits as (delete from ingestion.letter_edits where ${HAS_ID}), uploaded as (delete from ingestion.uploaded_edits where ${HAS_ID}),
+          refused as (delete from ingestion.refused_edits where ${HAS_ID})
+     delete from ingestion.letter_fields where ${HAS_ID}`,
     [messageIds],
   );
 }

@@ -1,4 +1,5 @@
 import { hasRow, inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { type Correction, forgetRules } from './corrections.ts';
 import type { Death } from './dead-letters.ts';
 import { EVERYTHING, type Scope } from './scope.ts';
 import type { DeadLetterFilter, LetterState } from './selection.ts';
@@ -21,7 +22,9 @@ export const TAKES: Record<Action, LetterState> = {
 
 export const isSentAgain = (action: Action): boolean => action === 'redrive' || action === 'edit';
 
-export interface Operation {
+/** Only an edit of many letters has the fields of a `Correction`. */
+export interface Operation extends Partial<Omit<Correction, 'changes'>> {
+  changes?: string[] | null;
   id: string;
   act: Action;
   state: OperationState;
@@ -58,6 +61,8 @@ export interface Operation {
   /** `total` counts the messages that matched in the preview, or else at the start. `taken` counts the messages processed so far. */
   total: number;
   taken: number;
+  /** The letters that an edit has left unchanged, because its rules did not apply. They are not in `taken`. */
+  notCorrected: number;
   /** This field and the next two count the resent messages by outcome. */
   stored: number;
   underWay: number;
@@ -75,6 +80,7 @@ const SELECT = `
   select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.queues, o.only_letters as "onlyLetters", o.filter, o.body, o.message_ids is not null as "hasIds",
          o.again, o.to_queue as "to", o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
+         o.rules, o.upload, o.changes, o.refused as "notCorrected",
          case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor", o.waits_for_queue as "waitsForQueue",
          coalesce(p.stored, 0) as stored, coalesce(p.under_way, 0) as "underWay",
          case when o.act in ('redrive', 'edit')
@@ -158,6 +164,7 @@ export function changeOperation(
         where id = $1`,
       [id, to],
     );
+    if (to === 'cancelled' && operation.changes) await forgetRules(client, id);
     await writeAudit(client, { actor, action, detail: { operation: id }, queues: scopeOf(operation) ?? undefined });
     return {
       operation: {
@@ -233,19 +240,21 @@ export async function beginRebuild(client: PoolClient, id: string): Promise<stri
 }
 
 /** Checks that no other process has advanced the operation since it was read. `cutoff` is the result of `beginRebuild`. */
-export const isUnchanged = (client: PoolClient, { id, taken, canaryTaken }: Operation, cutoff?: string) =>
+export const isUnchanged = (client: PoolClient, { id, taken, canaryTaken, notCorrected }: Operation, cutoff?: string) =>
   hasRow(
     client,
-    'select from ingestion.operations where (id, taken, canary_taken) = ($1, $2, $3) and (until = $4) is not false',
-    [id, taken, canaryTaken, cutoff],
+    'select from ingestion.operations where (id, taken, canary_taken, refused) = ($1, $2, $3, $4) and (until = $5) is not false',
+    [id, taken, canaryTaken, notCorrected, cutoff],
   );
 
 export async function finishOperation(client: PoolClient, id: string): Promise<void> {
-  await client.query(
+  const isFinished = await hasRow(
+    client,
     `update ingestion.operations set state = 'done', waits_for = case when waits_for_queue is not null then waits_for end, finished_at = clock_timestamp()
-      where id = $1 and state in ('running', 'paused')`,
+      where id = $1 and state in ('running', 'paused') returning id`,
     [id],
   );
+  if (isFinished) await forgetRules(client, id);
 }
 
 /** Number of dead letters left to send in the current canary step. */

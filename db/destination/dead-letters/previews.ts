@@ -98,8 +98,9 @@ export async function readSelected(pool: Pool, command: Selecting, kind: string,
 }
 
 /** Counts the letters that match the command's filter, but are left out because their fate is unknown. */
-export async function countLeftOut(pool: Pool, { act, selection, again }: Selecting): Promise<number> {
+export async function countLeftOut(pool: Pool, command: Selecting): Promise<number> {
+  const { act, selection, again } = command;
   if (again || !leavesOutUnknownFates(act, selection)) return 0;
   const unknown = narrowed({ ...selection, counted: undefined }, { fate: 'unknown' });
-  return countUnknownAmong(pool, conditionOfAction({ act, selection: unknown }, 1));
+  return countUnknownAmong(pool, conditionOfAction({ ...command, selection: unknown }, 1));
 }

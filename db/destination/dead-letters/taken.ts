@@ -1,12 +1,13 @@
 // Says which letters of a selection an action takes. Its dry run, its start and each of its batches all ask here.
+import { conditionsOfCorrection, type Correction } from './corrections.ts';
 import { HAS_UNKNOWN_FATE } from './fates.ts';
 import { IS_GIVEN_BACK, lettersOf } from './letters-sql.ts';
-import { type Action, TAKES } from './operations.ts';
+import { type Action, isSentAgain, TAKES } from './operations.ts';
 import { conditionOf, type LetterCondition, narrowed, type SelectedStates, type Selection } from './selection.ts';
 
 /** The service may have processed a letter of unknown fate, so a redrive only takes it by its ID, or with the filter `fate`. */
 export const leavesOutUnknownFates = (act: Action, { filter }: Selection): boolean =>
-  act === 'redrive' && filter !== undefined && filter.fate === undefined;
+  isSentAgain(act) && filter !== undefined && filter.fate === undefined;
 
 /** Canceled and erased messages must never run, and a letter that was given back would be doubled. */
 const CAN_BE_RESTORED = `coalesce(m.reason, '') not in ('canceled', 'erased') and not (${IS_GIVEN_BACK})`;
@@ -19,8 +20,8 @@ export interface Selecting {
   again?: boolean;
   /** Takes only this many letters, in their turn. */
   limit?: number | undefined;
-  /** Leaves out jobs. */
-  onlyForeign?: boolean;
+  /** Set for an edit of many letters, which takes no jobs. */
+  correction?: Correction | undefined;
 }
 
 /** An operator asks for retrying letters with the state of a filter, or with their IDs. A running operation has already ended their retries. */
@@ -47,11 +48,11 @@ export function takenBy(command: Selecting, first: number): { rows: string; valu
 
 /** Like `conditionOf`, for the letters that an action takes. It ignores the `limit`. */
 export function conditionOfAction(command: Selecting, first: number): LetterCondition {
-  const { act, selection, onlyForeign } = command;
+  const { act, selection, correction } = command;
   // A rebuild has emptied the queue, so it must also take the letters that have changed since.
   const counted = selection.counted && { ...selection.counted, includesChanged: act === 'rebuild' };
   return conditionOf(narrowed({ ...selection, counted }, { state: statesTakenBy(command) }), first, [
-    ...(onlyForeign ? ['m.died_in is not null'] : []),
+    ...(correction ? conditionsOfCorrection(correction) : []),
     ...(act === 'restore' ? [CAN_BE_RESTORED] : []),
     ...(leavesOutUnknownFates(act, selection) ? [`not ${HAS_UNKNOWN_FATE}`] : []),
   ]);

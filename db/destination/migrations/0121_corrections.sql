@@ -13,13 +13,12 @@ alter table ingestion.operations
 update ingestion.operations set after_died_at = null, after_message_id = null
  where finished_at is null and cardinality(queues) > 0 and act <> 'rebuild';
 
--- Has what the lines of a changed export would do to their letters: either `rules`, or the reason why they cannot be applied.
+-- Has what the lines of a changed export would do to their letters: their rules, or why they cannot be applied, as JSON.
 create table ingestion.uploaded_edits (
   upload uuid not null,
   message_id uuid not null references ingestion.letters on delete cascade,
   uploaded_at timestamptz not null default now(),
-  rules bytea,
-  refusal text,
+  content bytea not null,
   primary key (upload, message_id)
 );
 create index uploaded_edits_by_message on ingestion.uploaded_edits (message_id);
@@ -29,7 +28,7 @@ create table ingestion.refused_edits (
   operation uuid not null references ingestion.operations on delete cascade,
   message_id uuid not null references ingestion.letters on delete cascade,
   at timestamptz not null default now(),
-  why text not null,
+  why bytea not null,
   primary key (operation, message_id)
 );
 create index refused_edits_by_message on ingestion.refused_edits (message_id);
