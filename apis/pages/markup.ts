@@ -296,10 +296,11 @@ const panel = (id: string, content: string) => html`
   </section>
 `;
 
-const deskPage = ({ additions, lacks }: Project, home: Parts['links']) =>
+const deskPage = ({ additions, lacks, hasQueues }: Project, home: Parts['links']) =>
   pageOf({
     name: 'desk',
     lacks,
+    ...(hasQueues && { data: { queues: 'true' } }),
     texts: textsOf(additions),
     styles: ['/styles/desk.css'],
     scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/dead-letters/main.js'],

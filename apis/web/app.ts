@@ -17,6 +17,7 @@ import { registerCommands } from './dead-letters/commands.ts';
 import { registerOperations } from './dead-letters/operations.ts';
 import { createQueueLister } from './desk/queue-list.ts';
 import { createQueueViewReader } from './desk/queue-view.ts';
+import { registerKnownCauses } from './desk/known.ts';
 import { registerQueues } from './desk/queues.ts';
 import { registerRetries } from './desk/retries.ts';
 import { registerMessageDetails } from './messages/details.ts';
@@ -133,6 +134,7 @@ export async function createApp(
   registerQueues(app, desk, readView);
   registerExplanation(app, desk, readView);
   registerRetries(app, desk, readView);
+  registerKnownCauses(app, desk, readView);
   const listings = parts.flatMap(({ sourceListing }) => sourceListing ?? []);
   registerUnaccounted(app, desk, listings);
   return app;

@@ -4,7 +4,6 @@ import { isOnlyForeign, namesOfForeign } from '../../../messages/message-kind.ts
 import { inTime } from '../../../runtime/abort.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { FOR_TEAMS } from '../access/guard.ts';
-import { registerKnownCauses } from '../desk/known.ts';
 import { overviewOfQueues } from '../desk/overview.ts';
 import { chosenAccess, QueueQuery } from '../desk/queue-choice.ts';
 import type { QueueViewReader } from '../desk/queue-view.ts';
@@ -40,7 +39,6 @@ export function registerOverview(
   readView: QueueViewReader,
 ): void {
   const { guard, monitor, kinds } = services;
-  registerKnownCauses(app, services, readView);
   // Requests whose commits hang can take all connections. The reason for that is more useful than our timeout.
   async function explain(cause: unknown): Promise<never> {
     const reason = await inTime(monitor.probeWrites(), EXPLAIN_TIMEOUT).catch(() => undefined);

@@ -12,7 +12,7 @@ import { ask } from '../view/request.js';
 
 /**
  * A request to start an operation. `scope` is a label for the selected dead letters, and `inWords` has the labels of their filters.
- * @typedef {{ kind: 'redrive' | 'discard' | 'restore', selection: RedriveCommand['selection'], scope: string,
+ * @typedef {{ kind: 'redrive' | 'edit' | 'discard' | 'restore', selection: RedriveCommand['selection'], scope: string,
  *   again?: boolean, inWords?: readonly string[], onStarted?: () => void }} Command
  */
 
@@ -73,19 +73,21 @@ export function operatorButton(page, kind, run, { className = '', of, isDirect =
 }
 
 /**
- * @param {Desk} page @param {LetterDetails['state']} state @param {Omit<Command, 'kind'>} command
- * @param {Parameters<typeof operatorButton>[3] & { hasPrimary?: boolean }} [how]
+ * @param {Desk} page @param {string} state @param {Omit<Command, 'kind'>} command
+ * @param {Parameters<typeof operatorButton>[3] & { hasPrimary?: boolean, areForeign?: boolean }} [how] only the letters of other programs can be edited at once
  */
-export function commandButtons(page, state, command, { hasPrimary = false, ...how } = {}) {
+export function commandButtons(page, state, command, { hasPrimary = false, areForeign = false, ...how } = {}) {
   /** @type {Command['kind'][]} */
-  const kinds = state === 'dead' ? ['redrive', 'discard'] : ['restore'];
+  const ofOpen = areForeign ? ['redrive', 'edit', 'discard'] : ['redrive', 'discard'];
+  const kinds = state === 'discarded' ? [/** @type {const} */ ('restore')] : ofOpen;
   // Key the buttons by action, so that the focused button is never reused for a different action.
   return repeat(
     kinds,
     (kind) => kind,
     (kind) =>
       operatorButton(page, kind, () => page.openCommand({ ...command, kind }), {
-        ...(hasPrimary && kind !== 'discard' && { className: 'is-primary' }),
+        ...(hasPrimary && kind === kinds[0] && { className: 'is-primary' }),
+        ...(kind === 'edit' && { label: page.text.text('action.correct') }),
         ...how,
       }),
   );

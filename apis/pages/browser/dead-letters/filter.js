@@ -13,10 +13,10 @@ import { parametersOf } from '../view/request.js';
 /** @typedef {Partial<Record<keyof DeskFilter, string | string[] | undefined>>} Fields */
 
 /** @typedef {LetterFilter & { state: LetterState, message_id?: string }} DeskFilter */
-/** @typedef {NonNullable<LetterFilter['state']>} LetterState */
+/** @typedef {Exclude<NonNullable<LetterFilter['state']>, 'any'>} LetterState */
+/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterCounts>} LetterCounts */
 
-/** @type {readonly LetterState[]} */
-const STATES = ['dead', 'discarded'];
+const STATES = /** @type {const} */ (['dead', 'retrying', 'discarded']);
 /** @type {readonly NonNullable<LetterFilter['reason']>[]} */
 const REASONS = [
   'attempts_exhausted',
@@ -30,7 +30,7 @@ const REASONS = [
 const isTime = (/** @type {string} */ value) => !Number.isNaN(Date.parse(value));
 /** Per-field validators that mirror the API's rules. @type {Map<string, (value: string) => boolean>} */
 const FITS = new Map([
-  ['state', (value) => STATES.some((state) => state === value)],
+  ['state', (value) => [...STATES, 'dead_or_retrying'].includes(value)],
   ['source', (value) => value.length <= 63],
   ['kind', (value) => value.length <= 255],
   ['queue', (value) => value.length <= 255],
@@ -72,8 +72,12 @@ export function changeFilter(filter, change) {
 export const queryOf = (filter) =>
   filter.message_id === undefined ? { ...filter } : { message_id: filter.message_id };
 
-/** Returns the filter for a bulk command. Omits the state, which the command implies. @param {DeskFilter} filter */
-export const commandFilter = (filter) => changeFilter(filter, { state: undefined, message_id: undefined });
+/** @param {DeskFilter} filter */
+export const hasRetrying = ({ state }) => state === 'retrying' || state === 'dead_or_retrying';
+
+/** Returns the filter for a bulk command. The command implies the state, unless it is to take retrying letters. @param {DeskFilter} filter */
+export const commandFilter = (filter) =>
+  changeFilter(filter, { ...(!hasRetrying(filter) && { state: undefined }), message_id: undefined });
 
 /** Converts the value of a `datetime-local` field to ISO 8601. @param {string} local */
 const isoOf = (local) => (isTime(local) ? new Date(local).toISOString() : undefined);
@@ -99,6 +103,8 @@ export function createFilter(page, onChange) {
   let sources = [];
   /** @type {LetterSummary['kinds']} */
   let kinds = [];
+  /** Only a desk with the letters of other programs counts these. @type {LetterCounts | undefined} */
+  let counts;
 
   function followAddress() {
     const named = filterOfAddress(location.search);
@@ -143,10 +149,14 @@ export function createFilter(page, onChange) {
     document.getElementById('letter-search')?.focus();
   }
 
-  /** Returns a label for each filter that is set, except the state, and the change that removes it. @param {DeskFilter} of */
+  /** Returns a label for each filter that is set, and the change that removes it. @param {DeskFilter} of */
   function describe(of) {
     /** @type {[keyof DeskFilter, string | undefined][]} */
     const said = [
+      [
+        'state',
+        hasRetrying(of) ? text(`filter.${of.state === 'retrying' ? 'retrying' : 'dead-or-retrying'}`) : undefined,
+      ],
       ['message_id', of.message_id],
       ['cause_key', of.cause_key && text('filter.cause', { cause: causes.get(of.cause_key) ?? of.cause_key })],
       ['source', of.source && page.text.source(of.source)],
@@ -174,18 +184,24 @@ export function createFilter(page, onChange) {
     return [...others, ...conditions];
   }
 
-  /** @param {LetterState} state */
-  function tab(state) {
+  /** Returns undefined if the number is not known. @param {(typeof STATES)[number]} state */
+  function countOf(state) {
+    if (counts || state === 'retrying') return counts?.[state];
+    if (sources.length === 0 || (filter.queue ?? filter.queues ?? filter.kinds)) return undefined;
     const counted = filter.kind === undefined ? sources : kinds.filter(({ kind }) => kind === filter.kind);
-    const sum = counted.reduce((added, one) => added + one[state], 0);
-    const isChosen = filter.message_id === undefined && state === filter.state;
+    return counted.reduce((added, one) => added + one[state], 0);
+  }
+
+  /** @param {(typeof STATES)[number]} state */
+  function tab(state) {
+    if (state === 'retrying' && document.body.dataset.queues === undefined) return nothing;
+    const sum = countOf(state);
+    const isChosen = filter.message_id === undefined && filter.state.split('_or_').includes(state);
     const choose = () => change({ state, message_id: undefined });
     return html`
       <button type="button" class="tab line small firm" data-state=${state} aria-pressed=${isChosen} @click=${choose}>
         <span>${text(`balance.${state}`)}</span>
-        <span class="tab-count"
-          >${sources.length > 0 && !(filter.queue ?? filter.queues ?? filter.kinds) ? formats.number(sum) : ''}</span
-        >
+        <span class="tab-count">${sum === undefined ? '' : formats.number(sum)}</span>
       </button>
     `;
   }
@@ -217,7 +233,8 @@ export function createFilter(page, onChange) {
 
   /** @param {string} name */
   function withCount(name) {
-    const n = kinds.find(({ kind }) => kind === name)?.[filter.state];
+    const { state } = filter;
+    const n = state === 'dead' || state === 'discarded' ? kinds.find(({ kind }) => kind === name)?.[state] : undefined;
     return n === undefined ? name : `${name} (${formats.number(n)})`;
   }
 
@@ -250,6 +267,8 @@ export function createFilter(page, onChange) {
     causes,
     /** @param {LetterSummary} summary */
     onSummary: (summary) => void ({ sources, kinds } = summary),
+    /** @param {LetterCounts | undefined} answer */
+    onCounts: (answer) => void (counts = answer),
     view() {
       const sourceNames = sources.map(({ source }) => source);
       const kindNames = kinds.map(({ kind }) => kind);

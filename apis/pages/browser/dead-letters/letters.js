@@ -22,9 +22,7 @@ const keyOf = (/** @type {Letter} */ { message_id: id }) => id;
 const LOOKS = /** @type {const} */ ({
   dead: ['dead', 'dead'],
   discarded: ['trash', 'unknown'],
-  waiting: ['retrying', 'retrying'],
-  stored: ['succeeded', 'succeeded'],
-  deleted: ['trash', 'unknown'],
+  retrying: ['retrying', 'retrying'],
 });
 
 /** @param {Desk} page @param {FilterForm} filter @param {() => number | undefined} sum number of matching dead letters, if known */
@@ -35,12 +33,15 @@ export function createLetters(page, filter, sum) {
   let hasChanged = false;
   /** How many letters the search or the conditions could not look into, on the pages so far. */
   let unread = 0;
+  /** Names the fields of a condition that no letter has. */
+  let hint = '';
   /** The selected IDs, or `all` for every matching dead letter, whether loaded or not. @type {Set<string> | 'all'} */
   let chosen = new Set();
   const list = createList(page, keyOf, async (asked, signal) => {
     const query = { ...queryOf(filter.current()), order: isOldestFirst ? 'oldest' : undefined, ...asked };
     const answer = /** @type {LetterPage} */ (await ask('/v0/dead-letters', query, signal));
     unread = (asked.after === undefined ? 0 : unread) + (answer.unread ?? 0);
+    if (asked.after === undefined) hint = answer.hint ?? '';
     return { items: answer.dead_letters, next: answer.next };
   });
 
@@ -123,6 +124,8 @@ export function createLetters(page, filter, sum) {
             <span class="row-label toned firm">${page.text.reason({ reason, death: letter.death })}</span>
             ${place === queue ? nothing : foreignText(place, 'row-source')}
             ${letter.holds_wait && html`<span class="toned firm">${text('letters.holds-wait')}</span>`}
+            ${letter.known && html`<span class="firm">${foreignText(text('letters.known', { note: letter.known.note }))}</span>`}
+            ${letter.not_corrected && html`<span class="firm">${foreignText(text('letters.not-corrected', { why: letter.not_corrected }))}</span>`}
             ${letter.fate && html`<span class="firm">${text(`send.${letter.fate.state}`)}</span>`}
             <span
               >${sends > 0 ? (letter.queue ? count('letters.sends', sends) : text('messages.cycle', { cycle })) : ''}</span
@@ -167,7 +170,7 @@ export function createLetters(page, filter, sum) {
           ${button(isAll ? text('letters.choose-none') : ofAll('choose-all'), () => choose(isAll ? new Set() : 'all'), 'link')}
         </p>
         <div class="line to-end" id="letter-actions">
-          ${commandButtons(page, fits.state, { ...command, onStarted: () => choose(new Set()) }, { hasPrimary: true, disabledReason })}
+          ${commandButtons(page, fits.state, { ...command, onStarted: () => choose(new Set()) }, { hasPrimary: true, disabledReason, areForeign: list.items.every(({ queue }) => queue) })}
         </div>
       </div>
     `;
@@ -179,6 +182,7 @@ export function createLetters(page, filter, sum) {
     // Text searches have a time limit, so a page may be empty even though more results exist.
     if (list.next !== null) return text('letters.look-on');
     if (one !== undefined) return text('letters.unknown');
+    if (state !== 'dead' && state !== 'discarded') return text('letters.none-retrying');
     return text(filter.isSet() ? 'letters.none-fit' : `letters.none.${state}`);
   }
 
@@ -210,6 +214,7 @@ export function createLetters(page, filter, sum) {
           <p class="changed well small" data-tone="info" role="status" ?hidden=${!hasChanged}>
             ${text('letters.changed')} ${button(text('letters.update'), () => read(true), 'link')}
           </p>
+          ${hint && !list.isBusy && list.failure === '' ? html`<p class="well small" data-tone="warn" id="letters-hint" lang="en">${foreignText(hint)}</p>` : nothing}
           <ul class="list" id="letter-list">
             ${list.isBusy && list.items.length === 0 ? bones('bone', 6) : repeat(list.items, keyOf, row)}
           </ul>

@@ -12,7 +12,8 @@ import { startDrawing, withSession } from '../view/session.js';
 import { startBalance } from './balance.js';
 import { withCommands } from './commands.js';
 import { EVERY } from './components.js';
-import { createFilter } from './filter.js';
+import { createCounts } from './counts.js';
+import { createFilter, hasRetrying } from './filter.js';
 import { createGroups, createLetters } from './letters.js';
 import { createOperations } from './operations.js';
 import { startQueue } from './queue.js';
@@ -46,10 +47,16 @@ const loadSchedules = whenLoaded(page, async () => (await import('./schedules.js
 const filter = createFilter(page, () => {
   letters.load();
   groups.load();
+  counts.load();
   operations.load();
 });
 const groups = createGroups(page, filter);
 const letters = createLetters(page, filter, groups.sum);
+const counts = createCounts(page, filter, () => {
+  if (!hasRetrying(filter.current())) return;
+  letters.onChange();
+  groups.load();
+});
 const balance = startBalance(page);
 const operations = createOperations(page, filter);
 const queue = startQueue(page, (summary, hasChanged) => {
@@ -81,7 +88,7 @@ oneColumn.addEventListener('change', page.draw);
 startDrawing(page, () => {
   const isOfQueue = chosenQueue() !== undefined;
   if (isOfQueue) ofQueue = loadHead();
-  const isExplained = filter.current().state === 'dead' && (isOfQueue || groups.isForeign());
+  const isExplained = filter.current().state !== 'discarded' && (isOfQueue || groups.isForeign());
   if (isExplained) explain = loadExplanation();
   const explanation = explain?.(isExplained);
   const head = isOfQueue ? ofQueue?.head(explanation) : [ofQueue?.head(nothing), explanation];
@@ -102,7 +109,7 @@ startDrawing(page, () => {
 scrollToSection(page);
 
 function load() {
-  for (const part of [balance, operations, queue, letters, groups]) part.load();
+  for (const part of [balance, operations, queue, letters, groups, counts]) part.load();
 }
 /** Lanes would refuse a member of teams, so we ask for them once we know the user. */
 function loadLanes() {

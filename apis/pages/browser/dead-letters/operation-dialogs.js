@@ -1,4 +1,5 @@
 import { html, nothing } from 'lit-html';
+import { createRules } from '../desk/correction.js';
 import { commandTexts } from '../text/command-texts.js';
 import { has } from '../text/project.js';
 import { field, openForm } from '../view/forms.js';
@@ -17,7 +18,7 @@ import { extension } from './extension.js';
 /** Errors that no edit can resolve. @type {Set<string | undefined>} */
 const PERMANENT_ERRORS = new Set(['LETTER_IS_COPY', 'ORDER_STORED', 'STEPS_DONE']);
 
-/** The preview follows the name of a queue once the user has stopped typing for this many milliseconds. */
+/** The preview follows the name of a queue, or a rule, once the user has stopped typing for this many milliseconds. */
 const TYPING_PAUSE = 500;
 
 /** @param {Desk} page @param {unknown} error */
@@ -34,45 +35,60 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   const { text, count } = page.text;
   const path = `/v0/dead-letters/${kind}`;
   const isDiscard = kind === 'discard';
+  const isSent = kind === 'redrive' || kind === 'edit';
+  /** The prefix of its texts. */
+  const name = kind === 'edit' ? 'correct' : kind;
+  const rules = kind === 'edit' ? createRules(page) : undefined;
   /** @type {DryRunAnswer | undefined} */
   let counted;
   let failure = '';
-  let hasCanary = kind === 'redrive';
+  let hasCanary = isSent;
 
   /** The queue that the user has chosen. @type {string | undefined} */
   let to;
-  let faultOfQueue = '';
+  /** Why the API refuses the chosen queue or a rule. */
+  let faultOfInput = '';
   /** The preview without a chosen queue, which lists the choices. @type {DryRunAnswer | undefined} */
   let plain;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let typing;
 
+  const inputs = () => JSON.stringify([to, rules?.current()]);
+  const lacksRules = () => rules !== undefined && rules.current() === undefined;
+
   async function preview() {
-    const asked = to;
+    const asked = inputs();
     failure = '';
     form.draw();
+    if (lacksRules()) return;
     try {
       // The API requires a discard reason even for a dry run. The user has not entered one yet, so send a placeholder.
-      const wanted = { selection, again, to, dry_run: true, ...(isDiscard && { reason: '–' }) };
+      const wanted = { selection, again, to, ...rules?.current(), dry_run: true, ...(isDiscard && { reason: '–' }) };
       const answer = /** @type {DryRunAnswer} */ (await page.withLogin(() => post(path, wanted)));
-      if (asked !== to) return;
+      if (asked !== inputs()) return;
       counted = answer;
       if (to === undefined) plain = answer;
     } catch (error) {
-      if (asked !== to) return;
+      if (asked !== inputs()) return;
       const why = whyItFailed(error, page.text);
-      if (error instanceof RequestFailed && error.code === 'QUEUE_REFUSED') faultOfQueue = why;
+      const { code } = error instanceof RequestFailed ? error : {};
+      if (code === (rules ? 'INVALID_REQUEST' : 'QUEUE_REFUSED')) faultOfInput = why;
       else failure = text('dry-run.failed', { why });
     }
     form.draw();
   }
 
-  /** The form cannot be submitted until the preview is about this queue. @param {string} queue @param {number} delay */
+  /** @param {string} queue @param {number} delay */
   function choose(queue, delay) {
     to = queue || undefined;
+    previewAgain(delay);
+  }
+
+  /** The form cannot be submitted until the preview is about its current inputs. @param {number} delay */
+  function previewAgain(delay) {
     counted = undefined;
     failure = '';
-    faultOfQueue = '';
+    faultOfInput = '';
     clearTimeout(typing);
     typing = setTimeout(() => void preview(), delay);
   }
@@ -98,14 +114,15 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
       ${field('to', text('edit.queue'), {
         ...{ value: to ?? '', hint: text('redrive.to.hint'), list: 'targets', maxlength: 255 },
         ...{ autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' },
-        'aria-invalid': faultOfQueue !== '' && 'true',
+        'aria-invalid': faultOfInput !== '' && 'true',
       })}
       <datalist id="targets">${queues.map((queue) => html`<option .value=${queue}></option>`)}</datalist>
     `;
   }
 
   function dryRun() {
-    if (faultOfQueue !== '') return html`<p class="fault firm">${foreignText(faultOfQueue)}</p>`;
+    if (lacksRules()) return html`<p>${text('correct.no-rules')}</p>`;
+    if (faultOfInput !== '') return html`<p class="fault firm">${foreignText(faultOfInput)}</p>`;
     if (failure !== '')
       return html`<p>${failure}</p>
         ${button(text('message.again'), preview, 'button is-small')}`;
@@ -125,11 +142,14 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
     const refusals = (counted.refusals ?? []).map((of) => [foreignText(of.reason), formats.number(of.count)]);
     const number = text('letters.title');
     return html`
-      <p><strong class="big">${formats.number(counted.count)}</strong> ${count(`${kind}.would`, counted.count)}</p>
+      <p><strong class="big">${formats.number(counted.count)}</strong> ${count(`${name}.would`, counted.count)}</p>
+      ${counted.retrying ? hint(count('dry-run.retrying', counted.retrying)) : nothing}
+      ${counted.hint ? hint(counted.hint) : nothing} ${counted.corrections && rules?.differences(counted.corrections)}
       ${targets.length > 0 ? table([text('dry-run.targets'), text('dry-run.consumers'), number], targets) : nothing}
       ${hazards.length > 0 ? table([text('dry-run.hazards'), number], hazards) : nothing}
       ${refusals.length > 0 ? table([text('dry-run.refusals'), number], refusals) : nothing}
       ${counted.unknown_fates ? hint(count('dry-run.unknown-fates', counted.unknown_fates)) : nothing}
+      ${counted.retrying_left_out ? hint(count('dry-run.retrying-left-out', counted.retrying_left_out)) : nothing}
       ${counted.unread ? hint(count('search.unread', counted.unread)) : nothing}
       ${counted.unchecked ? hint(count('dry-run.unchecked', counted.unchecked)) : nothing}
       <div class="pair" ?hidden=${counted.count === 0}>
@@ -163,16 +183,16 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   `;
 
   const form = openForm(page, {
-    title: text(`${kind}.title`),
+    title: text(`${name}.title`),
     view: (faults) => html`
       <p class="firm">${scope}</p>
       <ul class="cluster" ?hidden=${inWords.length === 0}>
         ${inWords.map((said) => html`<li class="pill chip" data-tone="info">${foreignText(said)}</li>`)}
       </ul>
-      <p>${text(`${kind}.lead`)}</p>
-      ${queueChoice()}
+      <p>${text(`${name}.lead`)}</p>
+      ${queueChoice()} ${rules?.fields()}
       <section class="dry-run well stack" aria-live="polite" aria-label=${text('dry-run.title')}>${dryRun()}</section>
-      ${kind === 'redrive' ? redriveOptions(faults) : nothing}
+      ${isSent ? redriveOptions(faults) : nothing}
       ${field('comment', text(isDiscard ? 'filter.reason' : 'comment'), {
         ...{ fault: faults.comment, hint: text('comment.hint'), rows: 3, maxlength: 1000 },
         'aria-required': isDiscard && 'true',
@@ -182,13 +202,16 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
       <button
         type="submit"
         class="button ${isDiscard ? 'is-danger' : 'is-primary'}"
-        ?disabled=${isSending || !counted || counted.count === 0}
+        ?disabled=${isSending || !counted || counted.count === (counted.corrections?.refused ?? 0)}
       >
-        ${icon(SYMBOLS[kind])}<span>${counted ? count(`${kind}.submit`, counted.count) : text(`action.${kind}`)}</span>
+        ${icon(SYMBOLS[kind])}<span
+          >${counted ? count(`${name}.submit`, counted.count - (counted.corrections?.refused ?? 0)) : text(`action.${name}`)}</span
+        >
       </button>
     `,
-    onInput(name, value) {
-      if (name === 'to') choose(value, TYPING_PAUSE);
+    onInput(input, value) {
+      if (input === 'to') choose(value, TYPING_PAUSE);
+      else if (rules?.onInput(input, value)) previewAgain(TYPING_PAUSE);
     },
     check: ({ comment }, isInvalid) => ({
       share: hasCanary && isInvalid('share') ? text('redrive.share.wrong') : '',
@@ -201,6 +224,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
         selection: { ...selection, preview: counted.preview },
         again,
         to,
+        ...rules?.current(),
         [isDiscard ? 'reason' : 'comment']: comment?.trim() || undefined,
         rate: rate ? Number(rate) : undefined,
         canary: hasCanary ? { max_dead_share: Number(share) / 100 } : undefined,

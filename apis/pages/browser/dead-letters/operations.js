@@ -46,13 +46,14 @@ export function controlsOf({ state, waits_for: waitsFor }) {
  * @param {Operation} operation
  */
 export function progressOf(operation) {
-  const { total, waiting, sent, stored, dead_again, skipped } = operation.messages;
+  const { total, waiting, sent, stored, dead_again, not_corrected = 0, skipped } = operation.messages;
   const isSent = operation.kind === 'redrive' || operation.kind === 'edit';
   const parts = /** @type {const} */ ([
     { name: 'stored', count: stored },
     ...partsAtDesk(operation.messages),
     { name: 'on_the_way', count: isSent ? Math.max(0, sent - stored - dead_again) : 0 },
     { name: 'marked', count: isSent ? 0 : sent },
+    { name: 'not_corrected', count: not_corrected },
     { name: 'skipped', count: skipped },
     { name: 'waiting', count: waiting },
   ]);
@@ -151,10 +152,11 @@ export function createOperations(page, filter) {
     });
 
   /** @param {Operation} operation */
-  function inWords({ filter: of, messages, kind }) {
-    if (kind === 'edit') return text('scope.this');
+  function inWords({ filter: of, messages, kind, changes }) {
+    if (kind === 'edit' && !changes) return text('scope.this');
     if (of === null) return count('scope.selected', messages.total);
-    return filter.inWords({ ...of, state: 'dead' }).join(' · ') || text('scope.every');
+    const state = of.state === 'retrying' || of.state === 'dead_or_retrying' ? of.state : 'dead';
+    return filter.inWords({ ...of, state }).join(' · ') || text('scope.every');
   }
 
   /** Lists the operation's kinds, unless its filter already specifies a kind. @param {Operation} operation */
@@ -219,10 +221,12 @@ export function createOperations(page, filter) {
         <p class="note">${foreignText(actor)} · <time datetime=${startedAt}>${formats.dateTime(startedAt)}</time></p>
         <p class="small">${foreignText(inWords(operation))}</p>
         ${operation.to ? html`<p class="small firm">${foreignText(text('operation.to', { queue: operation.to }))}</p>` : nothing}
+        ${operation.changes && html`<p class="small firm">${foreignText(operation.changes.join(', ') || text('operation.from-file'))}</p>`}
         <p class="note">${kindsOf(operation)}</p>
         ${comment === null ? nothing : html`<p class="comment small">${foreignText(comment)}</p>`}
         <p class=${state === 'stopped' ? 'fault small firm' : 'note'}>${reasonOf(operation)}</p>
         ${operation.reasons?.map(({ fate, why, count: n }) => html`<p class="note">${text(`send.${fate}`)} (${formats.number(n)}): <span lang="en">${foreignText(why)}</span></p>`)}
+        ${operation.refusals?.map(({ why, count: n }) => html`<p class="note">${foreignText(text('letters.not-corrected', { why }))} (${formats.number(n)})</p>`)}
         <div role="progressbar" aria-labelledby="operation-${id}" aria-valuenow=${Math.round(share * 100)}>
           ${bar(parts)}
         </div>

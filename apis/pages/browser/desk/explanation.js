@@ -143,7 +143,7 @@ export function createExplanation(desk, filter) {
         ${afterDeploy(deploy)}
       </div>
       <div class="group-actions line">
-        ${commandButtons(desk, 'dead', command, { className: 'is-small', of: where.join(' ') })}
+        ${commandButtons(desk, 'dead', command, { className: 'is-small', of: where.join(' '), areForeign: true })}
       </div>
     </li>`;
   }

@@ -34,7 +34,7 @@ export const outsideLinks = ({ text: { text } }, { links = [] }) =>
       </nav>`;
 
 /** Shows our own reasons, which are separate from the service's error. @param {Desk} page @param {LetterDetails} letter */
-export function ownReasons({ text: { text } }, { not_retried: notRetried, fate, known }) {
+export function ownReasons({ text: { text } }, { not_retried: notRetried, not_corrected: notCorrected, fate, known }) {
   const reason = (/** @type {string} */ title, /** @type {string | null} */ why) =>
     html`<p class="well small" data-tone="warn">
       <strong>${title}</strong>${why && html`: <span lang="en">${foreignText(why)}</span>`}
@@ -42,9 +42,10 @@ export function ownReasons({ text: { text } }, { not_retried: notRetried, fate, 
   return [
     known &&
       html`<p class="well small" data-tone="info">
-        <strong lang="en">Known cause</strong>: ${foreignText(known.note)}
+        <strong>${text('foreign.known')}</strong>: ${foreignText(known.note)}
       </p>`,
     notRetried && reason(text('foreign.not-retried'), notRetried.why),
+    notCorrected && reason(text('foreign.not-corrected'), notCorrected),
     fate && reason(text(`send.${fate.state}`), fate.why),
   ];
 }

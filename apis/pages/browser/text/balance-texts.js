@@ -14,6 +14,7 @@ export const balanceTexts = {
     'Publicando todas as linhas de {table}: {rows} até agora, {rate} por segundo.',
   ],
   'balance.walk.left': ['About {time} left.', 'Faltam cerca de {time}.'],
+  'balance.retrying': ['Retrying', 'Em nova tentativa'],
   'balance.discarded': ['Discarded', 'Descartadas'],
   'balance.filtered': [
     'Outside a filter, and therefore not processed: {n} {row|rows}.',

@@ -57,6 +57,8 @@ export const letterTexts = {
   'foreign.routing-key': ['Original routing key', 'Chave de roteamento original'],
   'foreign.app-id': ['App ID', 'ID do aplicativo'],
   'foreign.id': ['ID at the desk', 'ID no painel'],
+  'foreign.known': ['Known cause', 'Causa conhecida'],
+  'foreign.not-corrected': ['Not corrected', 'Não corrigida'],
   'foreign.not-retried': ['Not retried', 'Sem nova tentativa'],
   'send.died': ['Died', 'Morreu'],
   'send.died_again': ['Died', 'Morreu'],

@@ -31,6 +31,7 @@ export const operationTexts = {
   'operation.total': ['Total', 'Total'],
   'operation.messages': ['{n} {message|messages}', '{n} {mensagem|mensagens}'],
   'operation.canary': ['canary batch of {step}, stops above {share}', 'lote do canário: {step}, para acima de {share}'],
+  'operation.from-file': ['With the changes of a file', 'Com as mudanças de um arquivo'],
   'operation.to': ['To queue {queue}', 'Para a fila {queue}'],
   'operation.rate': ['at most {rate}/s', 'no máximo {rate}/s'],
   'operation.died-again': [
@@ -56,6 +57,7 @@ export const operationTexts = {
   'progress.unknown': ['fate unknown', 'desfecho desconhecido'],
   'progress.on_the_way': ['in flight', 'em trânsito'],
   'progress.marked': ['done', 'feitas'],
+  'progress.not_corrected': ['not corrected', 'não corrigidas'],
   'progress.skipped': ['skipped', 'puladas'],
   'progress.waiting': ['waiting', 'em espera'],
   'dead-again.show': ['show', 'mostrar'],
@@ -67,7 +69,7 @@ export const operationTexts = {
     '{n} {mensagem mostrada|mensagens mostradas}; há mais.',
   ],
   'started.redrive': ['Redriving {n} {message|messages}.', 'Reenviando {n} {mensagem|mensagens}.'],
-  'started.edit': ['Redriving the edited message.', 'Reenviando a mensagem editada.'],
+  'started.edit': ['Redriving {n} edited {message|messages}.', 'Reenviando {n} {mensagem editada|mensagens editadas}.'],
   'started.discard': ['Discarding {n} {message|messages}.', 'Descartando {n} {mensagem|mensagens}.'],
   'started.restore': ['Restoring {n} {message|messages}.', 'Restaurando {n} {mensagem|mensagens}.'],
   'started.rebuild': [
