@@ -6,6 +6,7 @@ import { greatestOf, leastOf, textOfValue } from './candidates.ts';
 
 /** A field with this many values in bursts names the burst, even if its values don't look like IDs. */
 const LEAST_NAMES = 4;
+const ID = /\d{3}|(\d\D{0,3}){5}/;
 const TIME = /\d:\d\d|\d{4}-\d\d-\d\d|\d\d?[./]\d\d?[./]\d{4}|^1\d{9}(\d{3})?(\.\d+)?$/;
 
 export interface Entry {
@@ -23,6 +24,8 @@ export interface Column {
   codes: Int32Array;
   /** Whether messages that arrive together share the value. */
   isSteady: boolean;
+  /** Whether the values look like IDs. */
+  hasIds: boolean;
   /** Whether the values are the names of bursts, such as invoices or customers. */
   isBurstId: boolean;
   /** Whether the values are counted up, such as times or serial numbers. */
@@ -85,6 +88,8 @@ export function columnOf(field: string, messages: readonly Fields[], deadCount: 
   const isOfTimes = isMostly(isTime);
   const isSteady = !isOfTimes && (changesRarely(others) || turnsOver(dead, others));
 
+  const hasIds = all.length > 1 && isMostly((value) => ID.test(textOfValue(value) ?? ''));
+
   const numberAt = entries.map(({ values }) => Number(numberOf(values?.[0] ?? null)));
   const numbersOf = (part: Int32Array) => Array.from(part, (code) => numberAt[code] ?? NaN).filter(Number.isFinite);
   const numbers = numberAt.filter(Number.isFinite);
@@ -94,7 +99,8 @@ export function columnOf(field: string, messages: readonly Fields[], deadCount: 
     entries,
     codes,
     isSteady,
-    isBurstId: isSteady && all.length > 1 && isMostly((value) => /\d{3}|(\d\D{0,3}){5}/.test(textOfValue(value) ?? '')),
+    hasIds,
+    isBurstId: isSteady && hasIds,
     isSerial: isOfTimes || isNarrow || movesOneWay(numbersOf(others)) || movesOneWay(numbersOf(dead)),
   };
 }

@@ -23,6 +23,7 @@ export function seededRandom(seed: number) {
 
 /** Part of the data set Online Retail (Chen 2015, UCI Machine Learning Repository, CC BY 4.0), if it lies beside the repository. */
 const REAL = new URL('../../../shared/data/online_retail_first4days.csv', import.meta.url);
+export const HAS_REAL_LINES = existsSync(REAL);
 
 /** Like the real ones, the lines of an invoice follow each other, and share a customer and a time. */
 function madeUpRows(random: () => number): string[][] {
@@ -41,7 +42,7 @@ function madeUpRows(random: () => number): string[][] {
   return rows;
 }
 
-export function orderLines(random: () => number, isMadeUp = !existsSync(REAL)): Line[] {
+export function orderLines(random: () => number, isMadeUp = !HAS_REAL_LINES): Line[] {
   const pick = (all: string[]) => all[Math.floor(random() * all.length)] ?? '';
   const rows: string[][] = isMadeUp ? madeUpRows(random) : parse(readFileSync(REAL), { from: 2 });
   return rows.map(([invoice = '', code = '', name = '', quantity, time = '', price, id, country = '']) => ({

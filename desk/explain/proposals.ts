@@ -95,6 +95,15 @@ function countParts(entries: readonly Weighted[], hasCodes: boolean) {
   );
 }
 
+/** A time is no cause, unless its year is far from the usual one, as 1970 is. */
+function countOddYears(entries: readonly Weighted[]) {
+  const yearOf = (value: FieldValue) =>
+    typeof value === 'string' ? /^\d{4}-(?=\d\d-\d\d)/.exec(value)?.[0] : undefined;
+  const years = tally(entries, (values) => values.map(yearOf));
+  const [usual] = years.toSorted((a, b) => b.live - a.live);
+  return years.filter(({ key }) => usual && Math.abs(parseInt(key, 10) - parseInt(usual.key, 10)) > 1);
+}
+
 /** Finds the bound that separates best. Of the numbers in an array, only the most extreme one has to be beyond it. */
 function bestBound(entries: readonly Weighted[], sign: 1 | -1, cellsOf: Contrast['cellsOf']): number | undefined {
   const steps = tally(entries, (values) => {
@@ -150,11 +159,11 @@ export function proposalsOn(column: Column, contrast: Contrast): { proposals: Pr
     tally(entries, (values) => (values.length > 0 ? ['present', ...values.flatMap(testsOf)] : ['missing'])),
   );
   const texts = tally(entries, (values) => values.map(textOfValue));
-  // A time is only a cause if it is wrong in the same way again and again, as the year 1970 is.
   const inExcess = proposeBest(
     '=',
-    texts.filter(({ key, texts: count }) => !isTime(key) || (count > 0 && /^(0001|1970|9999)/.test(key))),
+    texts.filter(({ key }) => !isTime(key)),
   );
+  proposeBest('~', countOddYears(entries));
   if (GENERATED.test(field)) return { proposals, possible };
 
   const isCategory = !isBurstId && !isSerial;
@@ -169,7 +178,9 @@ export function proposalsOn(column: Column, contrast: Contrast): { proposals: Pr
   const hasUsual = usual !== undefined && usual.live > contrast.cellsOf(0, usual.live).otherLive;
   if (hasUsual && inExcess.length > 2) propose('!=', usual.key);
   // If many values fail and the usual one never does, the others would probably fail, too.
-  const failsUnlessUsual = hasUsual && usual.dead === 0 && inExcess.length >= LARGEST_SET;
+  const isSpread =
+    inExcess.length >= LARGEST_SET && inExcess.every(({ dead }) => dead < contrast.cellsOf(dead, 0).otherDead);
+  const failsUnlessUsual = hasUsual && usual.dead === 0 && isSpread;
   if (!failsUnlessUsual) proposals.push(...setsOf(inExcess, texts.length, field));
   if (IDENTIFIER.test(field)) return { proposals, possible };
   for (const [operator, sign] of [

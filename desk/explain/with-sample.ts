@@ -14,7 +14,7 @@ const CONTRAST = 12;
 /** A cause must occur in this many bursts of dead letters. */
 const LEAST_BURSTS = 3;
 /** A cause must spare this much of the sample. Otherwise, a few unusual messages in it would make the usual ones look like a cause. */
-const SPARED = { share: 0.06, observations: 4, gaps: 4 };
+const SPARED = { share: 0.06, shareOfContent: 0.15, observations: 4, gaps: 4 };
 /** Together, the groups must have this share of the letters. A smaller excess is as likely to be an episode in the traffic. */
 const LEAST_EXPLAINED = 0.15;
 /** We try to narrow this many of the best conditions, up to this many conditions in a group. */
@@ -107,7 +107,8 @@ function isSignificant(terms: readonly Term[], mask: Uint8Array, contrast: Contr
   const likeness = likenessOf(terms);
   const { independent, counted, bursts, gaps } = contrast.observe(mask, likeness);
   if (counted.dead < MIN_GROUP || bursts < LEAST_BURSTS || oddsRatioOf(counted) < leastRatio) return false;
-  if (counted.otherLive < SPARED.share * (counted.live + counted.otherLive)) return false;
+  const spared = likeness === LIKENESS.content ? SPARED.shareOfContent : SPARED.share;
+  if (counted.otherLive < spared * (counted.live + counted.otherLive)) return false;
   if (counted.live > counted.otherLive && gaps < (likeness === LIKENESS.label ? SPARED.gaps : 2 * SPARED.gaps))
     return false;
   const mayBeUsual = counted.live > 0 || terms.some(({ anyOf }) => anyOf.length > 1);
@@ -128,9 +129,12 @@ function needsEachTerm(search: Search, { terms }: Cause, contrast: Contrast): bo
 function narrowed(search: Search, base: Cause, contrast: Contrast): Cause | undefined {
   if (contrast.weigh(base.mask).live === 0) return undefined;
   const isSet = ({ anyOf }: Term) => anyOf.length > 1;
+  // A few numbers could be picked to fit any letters, and two sets would make too many groups.
+  const isTooFree = (term: Term) =>
+    isSet(term) && (base.terms.some(isSet) || term.anyOf.some(({ value }) => numberOf(value) !== undefined));
   return search
     .termsIn(search.among(contrast.rows.filter((row) => base.mask[row])))
-    .filter((term) => !(isSet(term) && base.terms.some(isSet)))
+    .filter((term) => !isTooFree(term))
     .map((term) => causeOf([...base.terms, term], contrast))
     .filter(({ score }) => score > base.score)
     .sort(byScore)
@@ -167,11 +171,10 @@ function holdsBeside(search: Search, cause: Cause, causes: readonly Cause[]): bo
   );
   // A customer may order often on one day and never again, so an ID has to account for most of the letters.
   const isOfId = cause.terms.some(
-    ({ column, anyOf }) =>
-      anyOf[0]?.operator === '=' && (column.isBurstId || (column.isSteady && IDENTIFIER.test(column.field))),
+    ({ column, anyOf }) => anyOf[0]?.operator === '=' && (column.hasIds || IDENTIFIER.test(column.field)),
   );
   const { dead, otherDead } = contrast.weigh(cause.mask);
-  return (!isOfId || dead >= 2 * otherDead) && isSignificant(cause.terms, cause.mask, contrast, CONTRAST);
+  return (!isOfId || dead > otherDead) && isSignificant(cause.terms, cause.mask, contrast, CONTRAST);
 }
 
 /** A set of values becomes one group for each value. */

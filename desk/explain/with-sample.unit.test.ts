@@ -78,6 +78,11 @@ test('a counter is not a cause, although the sample only has greater values', as
   expect((await written(stage(lines, counting, { ...SCENE, chance: 0.05 }).evidence)).groups).toEqual([]);
 });
 
+test('a time is a cause if its year is far off', async () => {
+  const plant = spoil(0.03, ({ body }, line) => (body.time = `1970${line.body.time.slice(4)}`));
+  expect((await written(stage(lines, plant, SCENE).evidence)).groups).toEqual(['body.time~1970-']);
+});
+
 test('recovered letters overrule a sample whose traffic has changed since', async () => {
   const { evidence } = stage(lines, NO_FAULT, { ...SCENE, chance: 0.05 });
   const { live = [] } = stage(
