@@ -109,6 +109,11 @@ CREATE TABLE ingestion.declined (
   CONSTRAINT declined_pkey PRIMARY KEY (message_id, cycle, attempt)
 );
 
+CREATE TABLE ingestion.deploys (
+  queue text NOT NULL, at timestamp with time zone NOT NULL, connections text[] NOT NULL,
+  CONSTRAINT deploys_pkey PRIMARY KEY (queue, at)
+);
+
 CREATE TABLE ingestion.descriptions (
   id text NOT NULL, source text NOT NULL, table_name text NOT NULL, kind text NOT NULL, description json NOT NULL,
   first_received_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(),
@@ -124,6 +129,12 @@ CREATE TABLE ingestion.erasures (
   CONSTRAINT erasures_pkey PRIMARY KEY (message_id, cycle, request)
 );
 CREATE INDEX erasures_due ON ingestion.erasures USING btree (due_at);
+
+CREATE TABLE ingestion.fixed_causes (
+  cause_key uuid NOT NULL, queue text NOT NULL, operation uuid NOT NULL, redriven_at timestamp with time zone NOT NULL,
+  fixed_at timestamp with time zone NOT NULL,
+  CONSTRAINT fixed_causes_pkey PRIMARY KEY (cause_key, queue)
+);
 
 CREATE TABLE ingestion.follow_ups (
   message_id uuid NOT NULL, parent_id uuid, cycle integer NOT NULL, attempt integer NOT NULL, call integer NOT NULL,
@@ -198,6 +209,15 @@ CREATE INDEX keyed_schedules_due ON ingestion.keyed_schedules USING btree (kind,
 CREATE TABLE ingestion.kinds (
   name text NOT NULL, lane text NOT NULL, ordered boolean NOT NULL, served_at timestamp with time zone, first_name text,
   CONSTRAINT kinds_pkey PRIMARY KEY (name)
+);
+
+CREATE TABLE ingestion.known_causes (
+  id uuid NOT NULL, identity uuid NOT NULL, queues text[] NOT NULL, patterns text[] NOT NULL, within text[],
+  conditions text[] NOT NULL, cause_key uuid, note text NOT NULL, actor text NOT NULL, effect text NOT NULL,
+  operation uuid NOT NULL, added_at timestamp with time zone NOT NULL, ends_at timestamp with time zone NOT NULL,
+  usual_rate double precision NOT NULL, limits jsonb NOT NULL, escalated_at timestamp with time zone, exceeded jsonb,
+  CONSTRAINT known_causes_pkey PRIMARY KEY (id),
+  CONSTRAINT known_causes_identity_key UNIQUE (identity)
 );
 
 CREATE TABLE ingestion.lane_holds (
@@ -355,6 +375,7 @@ CREATE TABLE ingestion.messages (
   CONSTRAINT messages_state_check CHECK ((state = ANY (ARRAY['waiting'::text, 'stored'::text, 'deleted'::text, 'dead'::text, 'discarded'::text]))) NOT VALID
 );
 CREATE INDEX jobs_due_outside ON ingestion.messages USING btree (due_at) WHERE ((due_at IS NOT NULL) AND (lane IS NULL) AND (died_in IS NULL));
+CREATE INDEX letters_retrying ON ingestion.messages USING btree (first_seen_at, message_id) WHERE ((died_in IS NOT NULL) AND (state = 'waiting'::text) AND (operation IS NULL));
 CREATE INDEX messages_by_freed_key ON ingestion.messages USING btree ((((debounce ->> 'key'::text))::uuid), freed_at) WHERE (freed_at IS NOT NULL);
 CREATE INDEX messages_by_group ON ingestion.messages USING btree (group_key, kind, ingestion.phase_of(state, reason, error_kind, attempt) COLLATE "C", COALESCE(due_at, changed_at)) WHERE (group_key <> ''::text);
 CREATE INDEX messages_by_phase ON ingestion.messages USING btree (kind COLLATE "C", ingestion.phase_of(state, reason, error_kind, attempt) COLLATE "C", COALESCE(due_at, changed_at));
@@ -364,6 +385,7 @@ CREATE INDEX messages_dead_by_kind ON ingestion.messages USING btree (kind, died
 CREATE INDEX messages_dead_by_queue ON ingestion.messages USING btree (died_in, died_at, message_id) INCLUDE (state, source, cause_key, died_of) WHERE ((died_at IS NOT NULL) AND (died_in IS NOT NULL));
 CREATE INDEX messages_dead_by_word ON ingestion.messages USING gin (array_to_tsvector(ingestion.words_of(title))) WHERE (died_at IS NOT NULL);
 CREATE INDEX messages_dead_in_group ON ingestion.messages USING btree (lane, died_at, message_id) WHERE ((state = 'dead'::text) AND (group_key <> ''::text));
+CREATE INDEX messages_dead_in_turn ON ingestion.messages USING btree (( CASE WHEN (died_in IS NULL) THEN died_at ELSE first_seen_at END), message_id) WHERE (died_at IS NOT NULL);
 CREATE INDEX messages_dead_rows ON ingestion.messages USING btree (source) WHERE ((died_at IS NOT NULL) AND (row_key IS NOT NULL));
 CREATE INDEX messages_deferred ON ingestion.messages USING btree (kind, due_at, message_id) INCLUDE (source) WHERE ingestion.is_deferred(lane, version, attempt, due_at, changed_at);
 CREATE INDEX messages_due ON ingestion.messages USING btree (due_at) WHERE (due_at IS NOT NULL);
@@ -391,6 +413,8 @@ CREATE TABLE ingestion.operations (
   kinds text[] NOT NULL DEFAULT '{}'::text[], again boolean NOT NULL DEFAULT false, waits_for_queue text, to_queue text,
   next_send_at timestamp with time zone, waits_since timestamp with time zone,
   queues text[] NOT NULL DEFAULT '{}'::text[], only_letters boolean NOT NULL DEFAULT false, allowed_targets text[],
+  rules bytea, upload uuid, changes text[], refused integer NOT NULL DEFAULT 0,
+  is_reviewed boolean NOT NULL DEFAULT false,
   CONSTRAINT operations_pkey PRIMARY KEY (id),
   CONSTRAINT operations_act_check CHECK ((act = ANY (ARRAY['redrive'::text, 'edit'::text, 'discard'::text, 'restore'::text, 'rebuild'::text]))),
   CONSTRAINT operations_max_dead_share_check CHECK (((max_dead_share >= (0)::double precision) AND (max_dead_share <= (1)::double precision))),
@@ -610,6 +634,13 @@ CREATE TABLE ingestion.waits (
 ) WITH (autovacuum_vacuum_threshold=0);
 CREATE INDEX waits_by_waiter ON ingestion.waits USING btree (waiter);
 
+CREATE TABLE ingestion.known_letters (
+  message_id uuid NOT NULL, cause uuid NOT NULL, read_at timestamp with time zone,
+  CONSTRAINT known_letters_pkey PRIMARY KEY (message_id, cause),
+  CONSTRAINT known_letters_cause_fkey FOREIGN KEY (cause) REFERENCES ingestion.known_causes(id) ON DELETE CASCADE
+);
+CREATE INDEX known_letters_by_cause ON ingestion.known_letters USING btree (cause, read_at);
+
 CREATE TABLE ingestion.letter_origins (
   kind text NOT NULL, virtual_host uuid NOT NULL, replaces uuid[] NOT NULL, used_at timestamp with time zone,
   CONSTRAINT letter_origins_pkey PRIMARY KEY (kind),
@@ -630,6 +661,15 @@ CREATE TABLE ingestion.notified_troubles (
   CONSTRAINT notified_troubles_channel_fkey FOREIGN KEY (channel) REFERENCES ingestion.notification_channels(name) ON DELETE CASCADE
 );
 
+CREATE TABLE ingestion.refused_edits (
+  operation uuid NOT NULL, message_id uuid NOT NULL, at timestamp with time zone NOT NULL DEFAULT now(),
+  why bytea NOT NULL,
+  CONSTRAINT refused_edits_pkey PRIMARY KEY (operation, message_id),
+  CONSTRAINT refused_edits_message_id_fkey FOREIGN KEY (message_id) REFERENCES ingestion.letters(message_id) ON DELETE CASCADE,
+  CONSTRAINT refused_edits_operation_fkey FOREIGN KEY (operation) REFERENCES ingestion.operations(id) ON DELETE CASCADE
+);
+CREATE INDEX refused_edits_by_message ON ingestion.refused_edits USING btree (message_id);
+
 CREATE TABLE ingestion.sessions (
   id uuid NOT NULL, user_name text NOT NULL, issued_at timestamp with time zone NOT NULL,
   expires_at timestamp with time zone NOT NULL, renewable_until timestamp with time zone NOT NULL,
@@ -639,6 +679,14 @@ CREATE TABLE ingestion.sessions (
 );
 CREATE INDEX sessions_by_end ON ingestion.sessions USING btree (expires_at);
 CREATE INDEX sessions_of_user ON ingestion.sessions USING btree (user_name);
+
+CREATE TABLE ingestion.uploaded_edits (
+  upload uuid NOT NULL, message_id uuid NOT NULL, uploaded_at timestamp with time zone NOT NULL DEFAULT now(),
+  content bytea NOT NULL,
+  CONSTRAINT uploaded_edits_pkey PRIMARY KEY (upload, message_id),
+  CONSTRAINT uploaded_edits_message_id_fkey FOREIGN KEY (message_id) REFERENCES ingestion.letters(message_id) ON DELETE CASCADE
+);
+CREATE INDEX uploaded_edits_by_message ON ingestion.uploaded_edits USING btree (message_id);
 
 CREATE SEQUENCE ingestion.send_slots INCREMENT -1 MINVALUE -2147483648 MAXVALUE -1 START -1 CACHE 1 CYCLE;
 CREATE SEQUENCE ingestion.sequences_intact INCREMENT 1 MINVALUE 1 MAXVALUE 9223372036854775807 START 1 CACHE 1;

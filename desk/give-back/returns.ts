@@ -7,7 +7,7 @@ import { joinProperties, type SplitProperties, splitProperties } from '../../rab
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { StoredLetter } from '../letter.ts';
 import { isDeliveryCount, ORIGINAL_USER, returnHashOf } from '../read/identity.ts';
-import { type Outcome, type Publication, publishAsUser, type Publisher } from '../send/publish.ts';
+import { type Outcome, type Publication, publishAsUser, publishInOrder, type Publisher } from '../send/publish.ts';
 import { confirmReturns, type NewReturn, startReturns, withdrawReturns } from '../store/returns.ts';
 import { heldLetters } from './held.ts';
 
@@ -24,7 +24,7 @@ export async function returnLetters(pool: Pool, kinds: readonly string[], planne
   for await (const batch of heldLetters(pool, planned.ids)) {
     const returns = batch.map(({ letter, ...held }): Returned => ({ ...held, ...returnOf(letter, planned.name) }));
     const started = await startReturns(pool, returns);
-    const refusals = await publishInOrder(publisher, started, refusedUsers);
+    const refusals = await publishReturns(publisher, started, refusedUsers);
     // A consumer that has started since may have dropped these letters as duplicates, so we must keep them.
     await requireNoConsumer(pool, kinds);
     const confirmed = started.filter((_, n) => refusals[n] === undefined);
@@ -47,20 +47,22 @@ export async function requireNoConsumer(pool: Pool, letterKinds: readonly string
 
 type Returned = NewReturn & { user: string | undefined; publicationOf: (keepsUser: boolean) => Publication };
 
-/** Resolves with the refusal of each letter, or undefined if RabbitMQ has confirmed it. Only messages on the same channel keep their order. */
-async function publishInOrder(
+/** Resolves with the refusal of each letter, or undefined if RabbitMQ has confirmed it. */
+async function publishReturns(
   { publish, isAlone }: Publisher,
   returns: readonly Returned[],
   refusedUsers: Set<string>,
 ) {
-  const answers: Promise<string | undefined>[] = [];
-  for (const { user, publicationOf } of returns) {
-    const mayOvertake = isAlone(publicationOf(!refusedUsers.has(user ?? '')));
-    if (mayOvertake) await Promise.all(answers);
-    answers.push(publishAsUser(publish, user, refusedUsers, publicationOf).then(({ outcome }) => refusalIn(outcome)));
-    if (mayOvertake) await Promise.all(answers);
-  }
-  return Promise.all(answers);
+  const ends = await publishInOrder(
+    returns.map(({ user, publicationOf }) => ({
+      mayOvertake: () => isAlone(publicationOf(!refusedUsers.has(user ?? ''))),
+      start: () => publishAsUser(publish, user, refusedUsers, publicationOf),
+    })),
+  );
+  return ends.map((end) => {
+    if (end.status === 'rejected') throw end.reason;
+    return refusalIn(end.value.outcome);
+  });
 }
 
 /** A letter returns as we have read it, without a header of ours. So we recognize it by the hash of its next delivery. */

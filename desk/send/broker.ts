@@ -17,7 +17,14 @@ import { type Counted, createCounter, withStatistics } from './depth.ts';
 import { isAt } from '../plan/origin.ts';
 import { createPollerCheck } from './pollers.ts';
 import { type Changes, propertiesFor } from './properties.ts';
-import { createPublisher, publishAsUser, type Publisher, refusalOf } from './publish.ts';
+import {
+  createPublisher,
+  publishAsUser,
+  type Publisher,
+  type Publishing,
+  publishInOrder,
+  refusalOf,
+} from './publish.ts';
 import { bindRedriveExchange, patternOf, type RedriveExchange } from '../../rabbitmq/redrive-exchange.ts';
 import { type Lookups, nameOf, type Plan, type Through } from './route.ts';
 import { missingQueue, type Refused } from './target.ts';
@@ -40,15 +47,14 @@ export interface Broker extends Lookups {
   /** Counts that began before `since`, a value of `performance.now()`, are not reused. */
   depthOf: (queue: string, since?: number) => Promise<Counted>;
   /** Resolves with an answer for each letter, and never rejects. It waits for as long as the connection lasts. */
-  send: (letters: readonly Outgoing[]) => Promise<Answer[]>;
+  send: (letters: readonly Outgoing[], keepsOrder: boolean) => Promise<Answer[]>;
   /** Whether our connection leads to this virtual host. */
   isAt: (host: VirtualHost) => Promise<boolean>;
   deadline: number;
 }
 
-interface Session {
+interface Session extends Publisher {
   connection: BrokerConnection;
-  publish: Publisher['publish'];
   /** Resolves when the broker accepts messages. */
   isOpen: Promise<unknown>;
   cache?: ReturnType<typeof cacheOf>;
@@ -136,7 +142,7 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
           return missing;
         },
         isAt: (host) => request(deadline, (cache) => cache.isAt(host)),
-        async send(letters) {
+        async send(letters, keepsOrder) {
           const answers: Answer[] = [];
           const sending = { hasBegun: false };
           const sendAll = async (cache: Cache, session: Session) => {
@@ -145,10 +151,14 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
             for (const plan of plans) senders.set(plan, await prepare(session, cache, plan, avoided));
             sending.hasBegun = true;
             // We wait for all answers, because a letter that the broker has confirmed must not be sent again.
-            const ends = await Promise.allSettled(
-              letters.map(async (one, n) => (answers[n] = (await senders.get(one.plan)?.(one)) as Answer)),
-            );
-            for (const end of ends) if (end.status === 'rejected') throw end.reason;
+            const all = letters.map((one, n) => {
+              const { mayOvertake, start } = senders.get(one.plan)?.(one) as Publishing<Answer>;
+              return {
+                mayOvertake: () => keepsOrder && mayOvertake(),
+                start: async () => (answers[n] = await start()),
+              };
+            });
+            for (const end of await publishInOrder(all)) if (end.status === 'rejected') throw end.reason;
           };
           const error: unknown = await request(Infinity, sendAll).catch((cause: unknown) => cause);
           const unanswered = sending.hasBegun ? { error } : waitFor(textOf(error), 'Letters continue once it is back');
@@ -160,11 +170,11 @@ export function createBrokerAccess(queue: ForeignQueue, rabbitmq: BrokerSettings
 }
 
 function sessionOf(connection: BrokerConnection): Session {
-  const { publish } = createPublisher(connection);
+  const { publish, isAlone } = createPublisher(connection);
   // During a resource alarm, the broker accepts a connection's first message but does not confirm it, and only then reports the alarm. Make
   // that message an empty probe, because an unconfirmed dead letter would be sent twice.
   const empty = { exchange: '', routingKey: '', properties: joinProperties({}), body: Buffer.alloc(0) };
-  return { connection, publish, isOpen: publish(empty) };
+  return { connection, publish, isAlone, isOpen: publish(empty) };
 }
 
 type Cache = ReturnType<typeof cacheOf>;
@@ -199,7 +209,7 @@ function cached<Args extends unknown[], T>(ask: (...args: Args) => Promise<T>): 
   return (...args) => answer(JSON.stringify(args));
 }
 
-/** Returns a function that publishes a letter along the plan. */
+/** Returns a function that prepares to publish a letter along the plan. */
 async function prepare(
   session: Session,
   { bind, refusedUsers }: Cache,
@@ -210,14 +220,23 @@ async function prepare(
   const pattern = patternOf(routingKey);
   const unbound = typeof through === 'object' && (await bind(through, pattern));
   const exchange = nameOf(through);
-  return async ({ properties, body, changes }: Outgoing): Promise<Answer> => {
+  const sortOf = ({ properties, changes }: Outgoing, keepsUser: boolean) =>
+    JSON.stringify([exchange, pattern, keepsUser && properties.userId?.toString(), changes.cc]);
+
+  function mayOvertake(letter: Outgoing): boolean {
+    const keepsUser = !refusedUsers.has(letter.properties.userId?.toString() ?? '');
+    return session.isAlone({ body: letter.body, sort: sortOf(letter, keepsUser) });
+  }
+
+  async function publish(letter: Outgoing): Promise<Answer> {
     if (unbound) return unbound;
+    const { properties, body, changes } = letter;
     const user = properties.userId?.toString();
     const { outcome, keepsUser } = await publishAsUser(session.publish, user, refusedUsers, (keeps) => ({
       exchange,
       routingKey,
       mark: changes.mark,
-      sort: JSON.stringify([exchange, pattern, keeps && user, changes.cc]),
+      sort: sortOf(letter, keeps),
       properties: joinProperties(propertiesFor(properties, { ...changes, keepsUser: keeps })),
       body,
     }));
@@ -234,7 +253,11 @@ async function prepare(
       return waitFor(`queue ${queue} cannot be reached through exchange ${through}`, 'Letters take another way');
     }
     return outcome === 'returned' ? missingQueue(queue) : outcome;
-  };
+  }
+  return (letter: Outgoing): Publishing<Answer> => ({
+    mayOvertake: () => mayOvertake(letter),
+    start: () => publish(letter),
+  });
 }
 
 const CONFIRMED = { isConfirmed: true } as const;

@@ -101,7 +101,11 @@ export function createDispatch(kind: AnyKind, pool: Pool, context: DeskContext):
     });
 
   async function publish(backlog: Backlog, letters: readonly Prepared[], broker: Broker): Promise<Answer[]> {
-    const sending = broker.send(letters.map(({ outgoing }) => outgoing));
+    // Retries have lost their order anyway, and are faster without it.
+    const sending = broker.send(
+      letters.map(({ outgoing }) => outgoing),
+      backlog.operation !== null,
+    );
     if (!(await inTime(sending, SLOW_CONFIRMATION)))
       void noteWait(pool, kind, backlog, UNCONFIRMED).catch(() => undefined);
     return sending;

@@ -63,6 +63,29 @@ export function createPublisher(connection: BrokerConnection) {
 
 export type Publisher = ReturnType<typeof createPublisher>;
 
+export interface Publishing<Result> {
+  /** Whether it would now get a separate channel. */
+  mayOvertake: () => boolean;
+  start: () => Promise<Result>;
+}
+
+/** Only the messages on one channel keep their order, so each other one goes while none is in flight. Resolves once all have ended. */
+export async function publishInOrder<Result>(
+  all: readonly Publishing<Result>[],
+): Promise<PromiseSettledResult<Result>[]> {
+  const ends: PromiseSettledResult<Result>[] = [];
+  const inFlight: Promise<Result>[] = [];
+  const drain = async () => ends.push(...(await Promise.allSettled(inFlight.splice(0))));
+  for (const { mayOvertake, start } of all) {
+    const isAlone = mayOvertake();
+    if (isAlone) await drain();
+    inFlight.push(start());
+    if (isAlone) await drain();
+  }
+  await drain();
+  return ends;
+}
+
 /**
  * Publishes a message with its `user_id`, or without it if the broker refuses that. `refusedUsers` collects the refused names, so that later
  * messages need only one try.

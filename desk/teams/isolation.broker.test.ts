@@ -16,9 +16,11 @@ const FOR_TEAMS = [
     'GET /v0/queue',
     'GET /v0/queue/deaths',
   ],
-  ...['', '/summary', '/groups', '/export', '/explanation'].map((path) => `GET /v0/dead-letters${path}`),
+  ...['', '/summary', '/groups', '/counts', '/export', '/explanation'].map((path) => `GET /v0/dead-letters${path}`),
   ...['', '/body', '/original', '/draft'].map((path) => `GET /v0/dead-letters/{message_id}${path}`),
   ...['redrive', 'discard', 'restore', '{message_id}/edit'].map((path) => `POST /v0/dead-letters/${path}`),
+  ...['edit', 'uploads', 'explanation/sample'].map((path) => `POST /v0/dead-letters/${path}`),
+  ...['GET /v0/known-causes', 'POST /v0/known-causes', 'POST /v0/known-causes/{id}/remove'],
   ...['', '/{id}', '/{id}/messages'].map((path) => `GET /v0/operations${path}`),
   ...['pause', 'resume', 'cancel'].map((change) => `POST /v0/operations/{id}/${change}`),
   ...['pause', 'stop', 'resume'].map((change) => `POST /v0/retries/${change}`),
@@ -69,10 +71,13 @@ async function actAsZebra() {
   const slow = await operationOf(admin.post('/v0/dead-letters/redrive', { ...byIds([paused, ...others]), rate: 1 }));
   await admin.post(`/v0/operations/${slow}/pause`);
   await admin.post('/v0/retries/pause', { queue: 'zebra.mail', comment: 'zebra' });
+  const cause = { queue: 'zebra.sms', where: ['body.name=zebra'], note: 'zebra' };
+  const known = String((await admin.post('/v0/known-causes', cause)).json.id);
   await eventually(async () => expect(await desk.statesOf([discarded, stored])).toEqual(['discarded', 'stored']));
   return {
     messages: [...dead.slice(0, 1), ...dead.slice(-3), retrying, discarded, stored, await failJob()],
     operations: [discard, redrive, slow],
+    known,
   };
 }
 
@@ -81,7 +86,7 @@ beforeAll(async () => {
   [member, admin] = [await desk.callerWith('operator', ['billing']), await desk.callerWith('operator', null)];
   ownDead = [...(await desk.park('billing.invoices', 3)), ...(await desk.park('billing.refunds', 2))];
   await desk.park('billing.invoices', 1, { isRetried: true });
-  const { messages, operations } = await actAsZebra();
+  const { messages, operations, known } = await actAsZebra();
   // This operation has letters of both teams.
   const mixed = [...(await desk.park('billing.refunds', 1)), ...(await desk.park('zebra.sms', 1))];
   operations.push(await operationOf(admin.post('/v0/dead-letters/discard', { ...byIds(mixed), reason: 'both' })));
@@ -98,7 +103,7 @@ beforeAll(async () => {
   theirs = {
     ...{
       message_id: withTwins(messages),
-      id: withTwins(operations),
+      id: withTwins([...operations, known]),
       cause_key: withTwins(groups.map((one) => one.cause_key)),
     },
     ...{ name: queues, queue: queues, queues, queue_patterns: named('zebra*', 'zebra.*@*') },
@@ -126,7 +131,14 @@ afterAll(() => desk.stop());
 
 /** These parameters name nothing of a team. Each value is tried as well. */
 const NEUTRAL: Record<string, string[]> = {
-  ...{ after: [], limit: ['1'], order: ['oldest'], state: ['discarded'], fate: ['unknown', 'not_sent'], step: [] },
+  ...{
+    after: [],
+    limit: ['1'],
+    order: ['oldest'],
+    state: ['discarded', 'retrying', 'dead_or_retrying', 'any'],
+    fate: ['unknown', 'not_sent'],
+    step: [],
+  },
   ...{ reason: ['attempts_exhausted'], died_from: ['2020-01-01'], died_before: ['2999-01-01'] },
   ...{ exact: ['true'], content: ['true'], received: ['true'] },
 };
@@ -139,14 +151,18 @@ interface Call {
 
 /** Lists the bodies that try to reach zebra. `pick` chooses the real values, or their twins. */
 function bodiesOf({ path }: Route, pick: (name: string) => string[]): unknown[] {
-  if (path.includes('/retries/'))
-    return [...pick('queue').map((queue) => ({ queue })), { queue_patterns: pick('queue_patterns') }];
-  if (path.endsWith('/edit'))
+  const ofQueues = [...pick('queue').map((queue) => ({ queue })), { queue_patterns: pick('queue_patterns') }];
+  if (path.includes('/retries/')) return ofQueues;
+  if (path.endsWith('/known-causes')) return ofQueues.map((queues) => ({ ...queues, note: 'why', effect: 'discard' }));
+  if (path.endsWith('/sample')) return pick('queue').map((queue) => ({ queue, seconds: 1 }));
+  if (path.endsWith('/uploads'))
+    return pick('message_id').map((id) => ({ lines: [JSON.stringify({ message_id: id, cycle: 0, body: {} })] }));
+  if (path.endsWith('}/edit'))
     return [
       { cycle: 0, changes: { text: '{}' } },
       { cycle: 0, body: {} },
     ];
-  if (!/redrive|discard|restore/.test(path)) return [undefined];
+  if (!/redrive|discard|restore|edit/.test(path)) return [undefined];
   const filters = [
     ...['queue', 'kind', 'source', 'title', 'q', 'cause_key'].flatMap((name) =>
       pick(name).map((value) => ({ [name]: value })),
@@ -159,6 +175,7 @@ function bodiesOf({ path }: Route, pick: (name: string) => string[]): unknown[] 
     ...pick('message_id').map((id) => ({ message_ids: [id] })),
     // Without `zebra` in it, such a filter would select letters of billing.
     ...filters.filter((filter) => !JSON.stringify(filter).includes(':missing')).map((filter) => ({ filter })),
+    ...pick('queue').map((queue) => ({ filter: { queue, state: 'dead_or_retrying' } })),
     ...pick('preview').map((id) => ({ filter: {}, preview: id })),
   ];
   const commands = [
@@ -167,7 +184,10 @@ function bodiesOf({ path }: Route, pick: (name: string) => string[]): unknown[] 
     ...(path.endsWith('redrive') ? pick('queue').map((to) => ({ ...byIds(ownDead), to })) : []),
   ];
   const reason = path.endsWith('discard') && { reason: 'why' };
-  return commands.flatMap((command) => [true, false].map((isDry) => ({ ...command, ...reason, dry_run: isDry })));
+  const rules = path.endsWith('edit') && { set: ['body.name=other'] };
+  return commands.flatMap((command) =>
+    [true, false].map((isDry) => ({ ...command, ...reason, ...rules, dry_run: isDry })),
+  );
 }
 
 /** Lists the calls of a route that admits members. The lists for both values of `nth` have the same order. */
@@ -194,7 +214,7 @@ function comparable({ status, text }: Answer, { url, body }: Call): string {
   const ids = sent.match(/[\da-f]{8}-[\da-f-]{27}/g) ?? [];
   if (!sent.includes('zebra')) expect(text, sent).not.toMatch(/zebra/i);
   const stable = text
-    .replaceAll(/"(as_of|preview|from|since)":"[^"]+"|"bars":\[.*\]|"seconds":\d+/g, '')
+    .replaceAll(/"(as_of|preview|upload|from|since)":"[^"]+"|"bars":\[.*\]|"seconds":\d+/g, '')
     // The suggestion for an unknown field depends on how that is spelled.
     .replace(/The nearest one is \S+/, '');
   const echoed = ids.reduce((all, id) => all.replaceAll(id, 'ID'), stable);
@@ -209,6 +229,8 @@ const rowsOfOthers = async () =>
     await desk.pool.query(`
       select (select json_agg(m order by message_id) from ingestion.messages m) as messages,
              (select json_agg(json_build_array(id, state) order by id) from ingestion.operations) as operations,
+             (select json_agg(id order by id) from ingestion.known_causes) as known,
+             (select count(*) from ingestion.uploaded_edits) as uploaded,
              (select json_agg(c order by queue) from ingestion.retry_controls c) as controls`)
   ).rows[0] as object;
 

@@ -42,6 +42,7 @@ const ROUTES = {
   reading: [
     ...['GET /v0/overview', 'GET /v0/messages', 'GET /v0/messages/:message_id'],
     ...['GET /v0/dead-letters', 'GET /v0/dead-letters/summary', 'GET /v0/dead-letters/groups'],
+    ...['GET /v0/dead-letters/counts', 'GET /v0/known-causes'],
     ...['GET /v0/queues', 'GET /v0/queue', 'GET /v0/queue/deaths'],
     ...['', '/body', '/original'].map((part) => `GET /v0/dead-letters/:message_id${part}`),
     ...['GET /v0/operations', 'GET /v0/operations/:id', 'GET /v0/operations/:id/messages'],
@@ -59,6 +60,8 @@ const ROUTES = {
   viewer: ['GET /v0/audit', 'GET /v0/dead-letters/export', 'GET /v0/dead-letters/explanation'],
   operator: [
     ...['redrive', 'discard', 'restore', 'rebuild', ':message_id/edit'].map((act) => `POST /v0/dead-letters/${act}`),
+    ...['edit', 'uploads', 'explanation/sample'].map((path) => `POST /v0/dead-letters/${path}`),
+    ...['POST /v0/known-causes', 'POST /v0/known-causes/:id/remove'],
     ...['pause', 'resume', 'cancel'].map((change) => `POST /v0/operations/:id/${change}`),
     ...['pause', 'stop', 'resume'].map((change) => `POST /v0/retries/${change}`),
     ...['POST /v0/lanes/:name/pause', 'POST /v0/lanes/:name/resume', 'POST /v0/held-groups/:message_id/release'],
