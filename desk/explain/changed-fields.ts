@@ -79,8 +79,11 @@ function haveValueInCommon(name: string, letters: readonly Fields[], live: reado
   return letters.some((one) => ofLive.has(textOf(one)));
 }
 
-/** Lists the further fields in which letters differ from live messages only because they have died. */
-export function changedSinceArrival(changes: Changes, letters: readonly Fields[], live: readonly Fields[]): string[] {
+/** Lists the further fields in which letters differ from live messages only because they have died. The letters must still have all headers. */
+export function changedSinceArrival(changes: Changes, all: readonly Fields[], live: readonly Fields[]): string[] {
+  // A service may also park a message with a copy of an older `x-death`.
+  const withoutDeath = all.filter(({ values }) => !values.has('header.x-death'));
+  const letters = withoutDeath.length > 0 ? withoutDeath : all;
   const mayBeRewritten = changes.hasParked ? namesIn([...letters, ...live]).filter((name) => !isOfBody(name)) : [];
   return [
     'header.CC',

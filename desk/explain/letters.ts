@@ -135,14 +135,13 @@ async function search(current: CurrentFields, selection: Selection, count: numbe
   const { dead, newest, recovered, earlier } = await readLetters(current, selection, count);
   const letters = [...dead, ...newest, ...recovered];
   const changes = await readChanges(current, [...letters, ...earlier]);
-  const all = [...fieldsOfAll([...letters, ...earlier]), ...(live ?? [])];
-  dropFields(all, changes.fields);
 
   // Neither the bindings nor a sample say anything about the messages that are published straight to the queue.
   const direct = changes.lacksRoute ? [] : dead.filter(cameByDefaultExchange);
   const usesLive = live !== undefined && live.length > 0 && direct.length <= dead.length / 2;
   const compared = usesLive && !changes.lacksRoute ? letters.filter((one) => !cameByDefaultExchange(one)) : letters;
-  if (usesLive) dropFields(all, changedSinceArrival(changes, fieldsOfAll(compared), live));
+  const changed = [...changes.fields, ...(usesLive ? changedSinceArrival(changes, fieldsOfAll(compared), live) : [])];
+  dropFields([...fieldsOfAll([...letters, ...earlier]), ...(live ?? [])], changed);
   const { bound, boundKeys } = (!changes.lacksRoute && direct.length === 0 && bindings) || {};
   const evidence = {
     letters: compared,

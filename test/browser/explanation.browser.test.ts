@@ -129,7 +129,7 @@ describeInChromium('the page of a queue', (chromium) => {
 
   test('text stays text, and a binary body can be downloaded', async () => {
     const { page, errors } = await visit('mail', PHONE);
-    expect(await page.locator('#explanation').innerText()).toContain('nothing to compare with');
+    expect(await page.locator('#explanation').innerText()).toContain('compared with the bindings');
     expect(await page.locator('#frequent').innerText()).toContain(`body=${HOSTILE}`);
     await expectTidy(page);
     await page.locator('#letter-search').fill('onerror');
@@ -169,7 +169,9 @@ describeInChromium('the page of a queue', (chromium) => {
     const path = `/exchanges${new URL(system.env.RABBITMQ_URL).pathname}/orders/bindings/source`;
     await eventually(async () => expect(await callManagement(installedBroker().managementUrl, path)).toHaveLength(4));
     await publish();
-    await eventually(async () => expect(await system.get('/v0/queue?name=shop')).toMatchObject({ dead: 268 }));
+    await eventually(async () =>
+      expect(await system.get('/v0/dead-letters/explanation?queue=shop')).toMatchObject({ letters: 268 }),
+    );
     // The sample ends early once the queue has lost a binding.
     await channel.unbindQueue('shop', 'orders', 'spare');
     await page
