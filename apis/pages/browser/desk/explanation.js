@@ -125,7 +125,7 @@ export function createExplanation(desk, filter) {
       filter.change({ ...(isChosen ? { where: undefined } : { where, state }), q: undefined, message_id: undefined });
     const fits = changeFilter({ state: 'dead' }, { ...scope(), state, where });
     const command = {
-      selection: { filter: retrying > 0 ? fits : commandFilter(fits) },
+      selection: { filter: commandFilter(fits) },
       scope: text(retrying > 0 ? 'explanation.scope-retrying' : 'explanation.scope'),
       inWords: filter.inWords(fits),
     };
