@@ -4,8 +4,6 @@ import { decodeText } from '../../messages/charsets.ts';
 import { mistake } from '../api-client/lists.ts';
 
 const MIB = 1024 * 1024;
-/** A string in Node cannot be much longer. */
-const MAX_FILE_BYTES = 500 * MIB;
 /** Proxies often refuse requests of more than 1 MiB, and escaping adds to the lines. */
 const REQUEST_BYTES = MIB / 2;
 
@@ -26,7 +24,8 @@ function* lettersIn(text: string): Generator<{ text: string; line: number }> {
 /** Returns the lines in groups that fit into a request. Throws a usage error that names the first bad line. */
 export function readExport(name: string, bytes: Buffer): string[][] {
   const refuse = (why: string) => mistake(`${why}. Nothing was changed.`);
-  if (bytes.length > MAX_FILE_BYTES) throw refuse(`${name} has more than ${MAX_FILE_BYTES / MIB} MiB. Split it`);
+  if (bytes.length > MAX_UPLOAD.fileBytes)
+    throw refuse(`${name} has more than ${MAX_UPLOAD.fileBytes / MIB} MiB. Split it`);
   const whole = decodeText(bytes);
   if (whole === undefined || whole.slice(0, 2).includes('\0')) throw refuse(`${name} is not UTF-8. Save it as UTF-8`);
   const requests: string[][] = [];

@@ -1,8 +1,14 @@
 // Says which letter a line of an export is about. The command and the web process both check their input with this.
 import { fieldsOf, isUuid } from '../../messages/body.ts';
 
-/** The limits of one request. A line has the body twice, so this leaves room for the largest one that can be edited. */
-export const MAX_UPLOAD = { lines: 1_000, lineBytes: 4 * 1024 * 1024 };
+export const MAX_UPLOAD = {
+  /** In one request. */
+  lines: 1_000,
+  /** A line has the body twice, so this leaves room for the largest one that can be edited. */
+  lineBytes: 4 * 1024 * 1024,
+  /** A string in Node cannot be much longer. */
+  fileBytes: 500 * 1024 * 1024,
+};
 
 /** A `fault` fits after "Line 7". It never quotes the line. */
 export function identifyLine(text: string): { messageId: string; cycle: number } | { fault: string } {

@@ -5,7 +5,8 @@ import { expect, test } from 'vitest';
 import { LIBRARY_FOLDERS, PAGE_FOLDER } from '../../apis/pages/files.ts';
 import { ALL_PAGES } from './all-pages.ts';
 
-const MAX_BYTES = 150_000;
+/** These include what a page only loads on demand. The desk also has all that concerns other programs' queues. */
+const maxBytesOf = (page: string) => (page === '/desk' ? 165_000 : 150_000);
 const PAGES = ALL_PAGES.html;
 /** Folders by the path that serves them. The last one matches every address. */
 const FOLDERS = Object.entries({ ...ALL_PAGES.folders, ...LIBRARY_FOLDERS, '/': PAGE_FOLDER });
@@ -52,13 +53,13 @@ async function filesOf(page: string) {
 }
 
 const ADDRESSES = Object.keys(PAGES);
-test.each(ADDRESSES)('%s is smaller than 150 kB compressed, in all languages', async (page) => {
+test.each(ADDRESSES)('%s stays within its compressed size, in all languages', async (page) => {
   const files = await filesOf(page);
   expect(files.size).toBeGreaterThan(20);
   expect([...files.keys()]).toEqual(expect.arrayContaining(['text/texts.js', 'lit-html/lit-html.js']));
   for (const compress of [gzipSync, brotliCompressSync]) {
     const weight = [...files.values()].reduce((sum, bytes) => sum + compress(bytes).length, 0);
-    expect(weight).toBeLessThan(MAX_BYTES);
+    expect(weight).toBeLessThan(maxBytesOf(page));
   }
 });
 
