@@ -113,7 +113,7 @@ describeInChromium('the page of a queue', (chromium) => {
 
     await page.locator('#letter-where').fill('body.curency=CHF');
     await page.keyboard.press('Enter');
-    await page.locator('#letters-state').getByText('The nearest one is "body.currency"').waitFor();
+    await page.locator('#letters-hint').getByText('The nearest one is "body.currency"').waitFor();
   });
 
   test('a letter shows its unpacked body and its link', async () => {
