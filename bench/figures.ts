@@ -51,6 +51,7 @@ export interface TableResult {
 const TABLES = {
   peers: 'Compared with other tools',
   'dead-letters': "Another program's dead letters",
+  correcting: 'Correcting dead letters',
   explaining: 'Explaining and filtering dead letters',
   'virtual-hosts': 'One desk for many virtual hosts',
   teams: 'One desk for many teams',

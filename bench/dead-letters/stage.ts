@@ -50,7 +50,12 @@ export async function startDesk(system: System, ...flags: string[]) {
     post: (path: string, body: object) => call(server, 'POST', path, body, token),
     /** Runs one of our commands against this desk, and resolves with its output. */
     run: async (command: string, ...words: string[]): Promise<string> =>
-      (await promisify(execFile)(process.execPath, [...(await nodeProgram(command)), ...words], { env })).stdout,
+      (
+        await promisify(execFile)(process.execPath, [...(await nodeProgram(command)), ...words], {
+          env,
+          maxBuffer: Infinity,
+        })
+      ).stdout,
     /** Resolves with the bytes of our tables and indexes. */
     async sizeAfter(vacuum: 'vacuum analyze' | 'vacuum full'): Promise<number> {
       await queryOnce(endput, vacuum);
