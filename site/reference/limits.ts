@@ -20,6 +20,7 @@ import { LONGEST_TITLE } from '../../messages/content.ts';
 import { LONGEST_DELAY, LONGEST_MESSAGE, LONGEST_STACK, MAX_TIME_AHEAD } from '../../messages/failure.ts';
 import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
 import { MAX_UPLOAD } from '../../desk/edit/bulk-line.ts';
+import { SAMPLE_LIMITS, SAMPLE_SECONDS } from '../../desk/sample/limits.ts';
 import { MAX_LINES_BYTES } from '../../desk/fields/lines.ts';
 import { LONGEST_FIELD, MAX_VALUES } from '../../messages/fields/fields.ts';
 import { MAX_FOLLOW_UPS, MAX_MEBIBYTES } from '../../messages/follow-ups.ts';
@@ -99,6 +100,7 @@ const LIMITS: Record<string, Record<string, string>> = {
     'Dead letters that one command selects': `${number(MAX_IDS)} by ID, ${number(MAX_MATCHES.q)} with \`--search\`, or ${number(MAX_MATCHES.where)} with \`--where\`.`,
     "The body of another program's letter": `${size(MAX_UNPACKED_BYTES)} when unpacked. With more than ${number(MAX_VALUES)} values or ${size(MAX_LINES_BYTES)} of text, it lacks fields.`,
     'An export for `edit --from`': `${size(MAX_UPLOAD.fileBytes)}, and ${size(MAX_UPLOAD.lineBytes)} for each line.`,
+    'A sample of live traffic': `${SAMPLE_SECONDS.most} seconds, and ${number(SAMPLE_LIMITS.messages)} messages or ${size(SAMPLE_LIMITS.storedBytes)} of their fields.`,
     'The name of a field': `${LONGEST_FIELD} characters.`,
     'A password': `at least ${SHORTEST_PASSWORD} characters.`,
     'A session': `${RENEWABLE_FOR / parseDuration('1h')} hours after the login.`,

@@ -31,6 +31,8 @@ import type { HealthCheck } from './select.ts';
 export interface DeliveryContext {
   pool: Pool;
   kinds: Kinds;
+  /** Lets an explanation read the bindings of a queue. */
+  env?: NodeJS.ProcessEnv | undefined;
   masking?: Pick<Masking, 'isDone'>;
   checkHealth: () => Promise<HealthCheck>;
   deskUrl: () => string | undefined;
@@ -114,11 +116,11 @@ function releaseOf(posted: Posted, { failures, rejections }: Queued): Release {
 /** Resolves with the conditions of the largest group. The notification must not wait long for them, or fail with them. */
 async function findCommon(
   selection: Selection,
-  { pool, kinds, logger }: Pick<DeliveryContext, 'pool' | 'kinds' | 'logger'>,
+  { pool, kinds, env, logger }: Pick<DeliveryContext, 'pool' | 'kinds' | 'env' | 'logger'>,
 ): Promise<Where[] | undefined> {
   const signal = AbortSignal.timeout(EXPLANATION_TIMEOUT);
   try {
-    const group = await unlessAborted(findLargestGroup(selection, { pool, kinds, signal }), signal);
+    const group = await unlessAborted(findLargestGroup(selection, { pool, kinds, env, signal }), signal);
     return group && [...group.where];
   } catch (err) {
     logger.warn({ err }, 'a notification lacks what its dead letters have in common');
@@ -136,7 +138,7 @@ async function load(context: DeliveryContext, channel: ConfiguredChannel, notifi
 
 /** Loads the details that may quote a message. They aren't stored with the notification, so erasing a message leaves no copy there. */
 async function readDetails(
-  { pool, kinds, masking, checkHealth, logger }: DeliveryContext,
+  { pool, kinds, env, masking, checkHealth, logger }: DeliveryContext,
   queues: string[] | undefined,
   { type, status, troubles }: Notification,
 ): Promise<Details> {
@@ -147,7 +149,7 @@ async function readDetails(
   if (type === 'service_failing') {
     const described = troubles.map(async ({ key, queue = '' }) => {
       const filter = { state: 'retrying', queue, known: false } as const;
-      const common = await findCommon({ scope: [queue], filter }, { pool, kinds, logger });
+      const common = await findCommon({ scope: [queue], filter }, { pool, kinds, env, logger });
       return [key, { common, detail: await findTopRetryError(pool, namesOfForeign(kinds), queue) }] as const;
     });
     return new Map(await Promise.all(described));
@@ -158,7 +160,7 @@ async function readDetails(
     const example = causeKey === null ? undefined : await findExample(pool, causeKey, names, queues);
     const filter = { state: 'dead', cause_key: causeKey ?? '', kinds: names, known: false } as const;
     const common = example?.death
-      ? await findCommon({ scope: queues ?? EVERYTHING, filter }, { pool, kinds, logger })
+      ? await findCommon({ scope: queues ?? EVERYTHING, filter }, { pool, kinds, env, logger })
       : undefined;
     return [problem.key, { example, common }] as const;
   });

@@ -14,7 +14,10 @@ import { type Outage, watchDestination } from './outage.ts';
 import { planNotifications } from './plan.ts';
 import { selectProblems } from './select.ts';
 
-interface NotifierOptions extends Pick<Services, 'pool' | 'monitor' | 'masking' | 'kinds' | 'metrics' | 'logger'> {
+interface NotifierOptions extends Pick<
+  Services,
+  'pool' | 'monitor' | 'masking' | 'kinds' | 'metrics' | 'logger' | 'env'
+> {
   channels: readonly ConfiguredChannel[];
   deskUrl: () => string | undefined;
   /** False until the destination has been migrated. */
