@@ -107,7 +107,9 @@ describe.concurrent('retrying letters', () => {
     const { list, exported, queue } = await failIn('long.dlq', numbered(3));
     expect(await list()).toMatchObject({
       text: 'No letter matches.\n',
-      notes: expect.stringContaining('0 dead and 3 retrying letters. To select both, use --state dead,retrying.'),
+      notes: expect.stringContaining(
+        '0 dead and 3 retrying letters. To select both, use --state dead,retrying.',
+      ) as string,
     });
     expect((await list({ state: 'retrying', where: ['body.qty>=1'] })).text.match(/retrying/g)).toHaveLength(2);
     expect((await exported({ state: 'dead_or_retrying' })).match(/"state":"retrying"/g)).toHaveLength(3);
@@ -180,14 +182,17 @@ describe.concurrent('an edit by rules', () => {
     const { text } = await edit({ ...asked, dryRun: true });
     expect(text).toMatch(/body\.qty: 0 -> \(missing\)\n\s+body\.quantity: \(missing\) -> 0/);
     expect(received()).toEqual([]);
-    expect(await edit({ ...asked, canary: 0 })).toMatchObject({ code: 0, text: expect.stringContaining('11 of 11') });
+    expect(await edit({ ...asked, canary: 0 })).toMatchObject({
+      code: 0,
+      text: expect.stringContaining('11 of 11') as string,
+    });
     expect(received()).toEqual(numbered(11, 'quantity'));
     expect(await system.get(`/v0/dead-letters/${ids[0]}`)).toMatchObject({
       history: [
         {
           action: 'edited',
-          body_before: expect.stringContaining('"qty"'),
-          body_after: expect.stringContaining('"quantity"'),
+          body_before: expect.stringContaining('"qty"') as string,
+          body_after: expect.stringContaining('"quantity"') as string,
         },
       ],
     });
@@ -264,7 +269,9 @@ describe.concurrent('an edit from a changed export', () => {
   }
 
   const body = (currency: string) => `{"id":9007199254740993123, "currency":"${currency}", "price":1.50}`;
-  const toFrancs = (data: Record<string, unknown>) => void (data.currency === 'SFR' && (data.currency = 'CHF'));
+  const toFrancs = (data: Record<string, unknown>) => {
+    if (data.currency === 'SFR') data.currency = 'CHF';
+  };
 
   test('applies only what has changed, and leaves no upload behind', async () => {
     const { exported, received, counts, ids } = await failIn('billing.dlq', [body('SFR'), body('EUR')]);

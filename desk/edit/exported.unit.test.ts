@@ -60,7 +60,7 @@ test.each([
 test('a long number that an editor has changed in its last digit counts as changed', () => {
   const [kind, letter] = [deadLettersOf('billing.dlq'), letterWith({ body: `{"id":${A}}` })];
   const line = writeDocument(documentOf(kind, letter, 'queue')).toString();
-  expect(rulesFromExport(kind, letter, line.replace(A, B), { source: 'queue:billing.dlq' })).toMatchObject({
+  expect(rulesFromExport(kind, letter, line.replace(A, B), { source: 'queue' })).toMatchObject({
     rules: [{ field: 'body.id', value: B }],
   });
 });

@@ -13,9 +13,23 @@ const leavesOf = (command: Command): Command[] =>
 /** The commands that run something, without their parents and the hidden ones. */
 export const COMMANDS = leavesOf(program);
 
-const FILTERS = ['--kind', '--cause', '--source', '--reason', '--title', '--search', '--since', '--until'];
+const FILTERS = [
+  '--kind',
+  '--queue',
+  '--cause',
+  '--source',
+  '--since',
+  '--until',
+  '--fate',
+  '--reason',
+  '--title',
+  '--search',
+  '--where',
+];
 const filtersOf = ({ parent, options }: Command): Option[] =>
-  parent?.name() === 'dead-letters' ? options.filter(({ long = '' }) => FILTERS.includes(long)) : [];
+  parent?.name() === 'dead-letters' && options.some(({ long }) => long === '--cause')
+    ? options.filter(({ long = '' }) => FILTERS.includes(long))
+    : [];
 const isOnCall = (command: Command) =>
   command.options.some(({ description }) => description === URL_OPTION[1]) &&
   command.options.some(({ long }) => long === '--json');
@@ -47,6 +61,13 @@ function notesOf(command: Command): string[] {
   return notes.split(/\n(?=Exit code)/).map(prose);
 }
 
+function noteOnFilters(command: Command): string[] {
+  const lacking = FILTERS.filter((name) => !filtersOf(command).some(({ long }) => long === name));
+  if (lacking.length === FILTERS.length) return [];
+  const except = lacking.length > 0 ? `, except ${lacking.map(code).join(', ')},` : '';
+  return [`The [filters](#filters-for-dead-letters)${except} select the dead letters.`];
+}
+
 function sectionOf(command: Command): string[] {
   const path = pathOf(command);
   const isShared = (option: Option) =>
@@ -59,7 +80,7 @@ function sectionOf(command: Command): string[] {
     list([
       ...command.registeredArguments.filter(({ description }) => description).map((one) => described(termOf(one), one)),
       ...command.options.filter((option) => !isShared(option)).map(optionLine),
-      ...(filtersOf(command).length > 0 ? ['The [filters](#filters-for-dead-letters) select the dead letters.'] : []),
+      ...noteOnFilters(command),
     ]),
     ...notesOf(command),
   ];
@@ -90,7 +111,7 @@ function onCall(): string[] {
       ],
       [
         '1',
-        'Something is wrong. `status` lists a problem or a warning, a canary has stopped, a job is dead again, or the operation was canceled or left out some of the given IDs.',
+        'Something is wrong. `status` lists a problem or a warning, a canary has stopped, a job is dead again, or the operation was canceled or left out some of the given IDs, or an edit did not apply to a letter.',
       ],
       [
         '2',

@@ -1,5 +1,7 @@
 import { auditTexts } from '../../apis/pages/browser/text/audit-texts.js';
 import { commandTexts } from '../../apis/pages/browser/text/command-texts.js';
+import { correctionTexts } from '../../apis/pages/browser/text/correction-texts.js';
+import { knownTexts } from '../../apis/pages/browser/text/known-texts.js';
 import { deskTexts } from '../../apis/pages/browser/text/desk-texts.js';
 import { letterTexts } from '../../apis/pages/browser/text/letter-texts.js';
 import { liveTexts } from '../../apis/pages/browser/text/live-texts.js';
@@ -13,6 +15,8 @@ export const LIBRARY_TEXTS = {
   ...deskTexts,
   ...auditTexts,
   ...commandTexts,
+  ...correctionTexts,
+  ...knownTexts,
   ...letterTexts,
   ...schedulerTexts,
   ...scheduleTexts,

@@ -17,7 +17,7 @@ const rulesLike = (description: string) =>
   Type.Optional(Type.Array(Type.String({ minLength: 1, maxLength: 10_000 }), { maxItems: 50, description }));
 
 export const correctionFields = {
-  rename: rulesLike('Such as `body.qty=body.quantity`. The rules apply in the order rename, set, unset.'),
+  rename: rulesLike('Such as `body.qty=body.quantity`. These rules apply first, then `set`, and then `unset`.'),
   set: rulesLike('Such as `body.currency=CHF`, which keeps the type of the value, or `body.quantity:=2` with JSON.'),
   unset: rulesLike('Such as `header.x-test`.'),
   upload: Type.Optional(

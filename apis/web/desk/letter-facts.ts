@@ -39,6 +39,6 @@ export function shownFacts(facts: LetterFacts | null): Static<typeof FactFields>
     ...(code && { not_retried: { code, why: WHY_NOT_RETRIED[code] } }),
     ...(fate && { fate }),
     ...(known && { known }),
-    ...(timesSent !== undefined && { times_sent: timesSent }),
+    times_sent: timesSent,
   };
 }

@@ -20,13 +20,12 @@ export interface LetterFacts {
   notRetried?: NotRetried | null;
   /** Null if the letter's last death is the last thing that happened to it. */
   fate?: { state: Fate | 'given_back'; why: string | null } | null;
-  /** Missing while the letter waits. */
-  timesSent?: number;
+  timesSent: number;
   /** The known cause that mutes it. */
   known: { id: string; note: string } | null;
 }
 
-/** SQL for the `LetterFacts` of `messages m`. It is null for a job. A waiting letter only has its known cause. */
+/** SQL for the `LetterFacts` of `messages m`. It is null for a job. A waiting letter has no fate yet. */
 export const LETTER_FACTS = `
   case when m.died_in is not null and m.died_at is not null then json_build_object(
     'known', ${KNOWN_CAUSE},
@@ -34,7 +33,9 @@ export const LETTER_FACTS = `
     'fate', case when ${IS_GIVEN_BACK} then json_build_object('state', 'given_back', 'why', null)
                  else (${fateOf(`json_build_object('state', s.state, 'why', s.why)`)} limit 1) end,
     'timesSent', m.cycle - (select count(*) from ingestion.letter_sends s where s.message_id = m.message_id and s.state = 'not_sent' and ${HAS_FATE}))
-       when m.died_in is not null and m.state = 'waiting' then json_build_object('known', ${KNOWN_CAUSE}) end`;
+       when m.died_in is not null and m.state = 'waiting' then json_build_object(
+    'known', ${KNOWN_CAUSE},
+    'timesSent', m.cycle - (select count(*) from ingestion.letter_sends s where s.message_id = m.message_id and s.state in ('not_sent', 'due') and s.origin <> 'return')) end`;
 
 export interface UnknownFates {
   /** The queue in which the letters died. */

@@ -18,6 +18,13 @@ const MAX_BY_NAME = 1_000;
 
 const keyOf = (/** @type {Letter} */ { message_id: id }) => id;
 
+const TITLES = /** @type {const} */ ({
+  dead: 'letters.title',
+  discarded: 'letters.title',
+  retrying: 'filter.retrying',
+  dead_or_retrying: 'filter.dead-or-retrying',
+});
+
 /** Maps each message state to its icon and its color. Colors are named after attempt outcomes. */
 const LOOKS = /** @type {const} */ ({
   dead: ['dead', 'dead'],
@@ -207,7 +214,7 @@ export function createLetters(page, filter, sum) {
       `;
       return panel(
         'letters',
-        text('letters.title'),
+        text(TITLES[filter.current().state]),
         { isBusy: list.isBusy, head: order },
         html`
           ${canChoose() && list.items.length > 0 ? chooseBar() : nothing}

@@ -2,7 +2,7 @@ import { html, nothing } from 'lit-html';
 import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';
 import { has } from '../text/project.js';
-import { whenLoaded } from '../view/dialog.js';
+import { onDemand, whenLoaded } from '../view/dialog.js';
 import { kindLink } from '../view/hash-link.js';
 import { scrollToSection, startPage } from '../view/page.js';
 import { createPoll } from '../view/poll.js';
@@ -31,6 +31,11 @@ const page = withCommands(withSession(base, { why: base.text.text('login.why') }
   operations.onStarted(operation);
   letters.refresh();
 });
+
+// Only this page selects many letters of other programs, so only it can correct them.
+const { openCommand } = page;
+const openCorrection = onDemand(base, async () => (await import('../desk/correction.js')).openCorrection);
+page.openCommand = (command) => (command.kind === 'edit' ? void openCorrection(page, command) : openCommand(command));
 
 /** @type {LaneList['lanes']} */
 let lanes = [];

@@ -1,5 +1,4 @@
 import { html, nothing } from 'lit-html';
-import { createRules } from '../desk/correction.js';
 import { commandTexts } from '../text/command-texts.js';
 import { has } from '../text/project.js';
 import { field, openForm } from '../view/forms.js';
@@ -28,8 +27,14 @@ export function whyNotStarted({ text: texts }, error) {
   return texts.text('command-failed', { why: whyItFailed(error, texts) });
 }
 
-/** @param {Desk} page @param {Command} command */
-export function openCommand(page, { kind, selection, again, scope, inWords = [], onStarted }) {
+/**
+ * The rules of an edit. `current` returns the fields of the request, once there is a rule. `onInput` returns false for other inputs.
+ * @typedef {{ current: () => object | undefined, onInput: (name: string, value: string) => boolean, fields: () => unknown,
+ *   differences: (corrections: NonNullable<DryRunAnswer['corrections']>) => unknown }} Rules
+ */
+
+/** @param {Desk} page @param {Command} command @param {Rules} [rules] */
+export function openCommand(page, { kind, selection, again, scope, inWords = [], onStarted }, rules) {
   page.addTexts(commandTexts);
   const { formats } = page;
   const { text, count } = page.text;
@@ -38,7 +43,6 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   const isSent = kind === 'redrive' || kind === 'edit';
   /** The prefix of its texts. */
   const name = kind === 'edit' ? 'correct' : kind;
-  const rules = kind === 'edit' ? createRules(page) : undefined;
   /** @type {DryRunAnswer | undefined} */
   let counted;
   let failure = '';

@@ -1,23 +1,28 @@
-// The rules and the differences in the dialog that corrects many letters.
+// Adds rules and their differences to the dialog of a command, so that it corrects many letters.
 import { html, nothing } from 'lit-html';
+import { openCommand } from '../dead-letters/operation-dialogs.js';
 import { hint } from '../message/timeline.js';
+import { correctionTexts } from '../text/correction-texts.js';
 import { field } from '../view/forms.js';
 import { foreignText, table } from '../view/html.js';
 
-/** @import { Corrections } from '../../../web/desk/corrections.ts' */
-/** @import { Desk } from '../dead-letters/components.js' */
+/** @import { Command, Desk } from '../dead-letters/components.js' */
 
 const EXAMPLES = { rename: 'body.qty=body.quantity', set: 'body.currency=CHF', unset: 'header.x-test' };
 const ACTIONS = /** @type {const} */ (['rename', 'set', 'unset']);
 
-/** @param {Desk} page */
-export function createRules({ text: { text, count }, formats }) {
+/** @param {Desk} page @param {Command} command */
+export function openCorrection(page, command) {
+  page.addTexts(correctionTexts);
+  openCommand(page, command, createRules(page));
+}
+
+/** @param {Desk} page @returns {import('../dead-letters/operation-dialogs.js').Rules} */
+function createRules({ text: { text, count }, formats }) {
   /** @type {Partial<Record<string, string[]>>} */
   let rules = {};
   return {
-    /** The fields of the request. Undefined until there is a rule. */
     current: () => (Object.values(rules).flat().length > 0 ? rules : undefined),
-    /** Returns false if the input is not a rule. @param {string} name @param {string} value */
     onInput(name, value) {
       if (!Object.hasOwn(EXAMPLES, name)) return false;
       rules = { ...rules, [name]: value.split('\n').filter((line) => line.trim() !== '') };
@@ -30,7 +35,6 @@ export function createRules({ text: { text, count }, formats }) {
           ...{ spellcheck: 'false', dir: 'ltr', autocapitalize: 'off' },
         }),
       ),
-    /** @param {Corrections} corrections */
     differences({ examples, refusals, unchecked }) {
       const value = (/** @type {string | null} */ json) =>
         json === null ? text('correct.missing') : html`<code>${foreignText(json)}</code>`;

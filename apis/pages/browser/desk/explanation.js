@@ -167,7 +167,10 @@ export function createExplanation(desk, filter) {
   /** @param {Explanation} of */
   function content(of) {
     const { letters, recovered, unexplained, frequent, unread } = of;
-    if (letters === 0) return html`<p class="note">${text('explanation.none')}</p>`;
+    if (letters === 0)
+      return html`<p class="note">
+        ${text(scope().state === 'retrying' ? 'explanation.none-retrying' : 'explanation.none')}
+      </p>`;
     const isCompared = recovered > 0 || of.compared_with.includes('sample');
     const why = frequent.length > 0 ? text('explanation.frequent') : isCompared ? text('explanation.chance') : '';
     return html`<div class="stack">

@@ -212,5 +212,5 @@ export const deskTexts = {
 /**
  * All of the desk's UI strings, including those of lazy-loaded dialogs.
  * @typedef {typeof deskTexts & typeof import('./letter-texts.js').letterTexts & typeof import('./command-texts.js').commandTexts &
- *   typeof import('./audit-texts.js').auditTexts} DeskTexts
+ *   typeof import('./audit-texts.js').auditTexts & typeof import('./correction-texts.js').correctionTexts} DeskTexts
  */

@@ -78,7 +78,8 @@ export const queueTexts = {
     'This reads the bodies of the letters, so it needs a login.',
     'Isto lê o conteúdo das mensagens, e por isso exige login.',
   ],
-  'explanation.none': ['No letters are dead or retrying.', 'Nenhuma mensagem está morta ou a repetir.'],
+  'explanation.none': ['No letters are dead or retrying.', 'Nenhuma mensagem está morta ou em nova tentativa.'],
+  'explanation.none-retrying': ['No letters are retrying.', 'Nenhuma mensagem está em nova tentativa.'],
   'explanation.dead': ['{n} dead {letter|letters}', '{n} {mensagem morta|mensagens mortas}'],
   'explanation.both': [
     '{dead} dead and {n} retrying {letter|letters}',
@@ -165,7 +166,7 @@ export const queueTexts = {
   'deaths.title': ['Deaths over time', 'Mortes ao longo do tempo'],
   'deaths.none': [
     'No letter is dead or retrying, and none has recovered through a retry in the last day.',
-    'Nenhuma mensagem está morta ou a repetir, e nenhuma se recuperou com uma nova tentativa no último dia.',
+    'Nenhuma mensagem está morta ou em nova tentativa, e nenhuma se recuperou com uma nova tentativa no último dia.',
   ],
   'deaths.scale': ['Up to {top} in {width}', 'Até {top} em {width}'],
   'deaths.seconds': ['{n} {second|seconds}', '{n} {segundo|segundos}'],
