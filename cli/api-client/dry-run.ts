@@ -48,7 +48,7 @@ const correctionLines = ({ examples, refusals, unchecked }: Corrections): string
 function verdictOf(action: string, { count, retrying = 0, corrections }: Answer, unsent: number): string[] {
   const { refused = 0 } = corrections ?? {};
   const staying = `${unsent > 0 && refused > 0 ? 'at least ' : ''}${number(Math.max(unsent, refused))}`;
-  const ofStaying = unsent + refused > 0 ? `, of which ${staying} would stay dead` : '';
+  const ofStaying = unsent + refused > 0 ? `, of which ${staying} would ${retrying > 0 ? 'be left' : 'stay'} dead` : '';
   const states = `Of these letters, ${number(count - retrying)} are dead and ${number(retrying)} retrying. The ${action} would end their retries.`;
   return [
     `This would ${action} ${counted(count, 'letter')}${ofStaying}. Nothing was changed.`,

@@ -143,6 +143,12 @@ async function report(terminal: Terminal, first: Operation, { wait, timeout }: W
         ['state', stateOf(operation)],
         ['waits for', operation.waits_for],
         ['messages', countsOf(operation)],
+        [
+          'repeats',
+          operation.repeated
+            ? `after a crash, the service may have received ${counted(operation.repeated, 'letter')} twice`
+            : null,
+        ],
       ],
       terminal.width,
     ),

@@ -10,6 +10,8 @@ import { type Action, type ChangeOptions, changeLetters } from '../../cli/api-cl
 import { exportLetters, listLetters } from '../../cli/api-client/letters.ts';
 import { runAction } from '../../cli/api-client/terminal.fixture.ts';
 import { type CorrectOptions, editLetters } from '../../cli/desk/correct.ts';
+import { countCauses } from '../../db/destination/notifications/problems.ts';
+import { inTransaction } from '../../db/pool.ts';
 import { deadLettersOf } from '../../index.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { OPERATOR } from '../../test/harness/secret.ts';
@@ -144,6 +146,20 @@ describe.concurrent('retrying letters', () => {
     expect((await incident.change('redrive', { state: 'dead_or_retrying', preview })).code).toBe(0);
     expect(incident.received()).toEqual(numbered(3));
     expect(await incident.counts()).toMatchObject({ dead: 0, retrying: 0 });
+  });
+
+  test('only count for notifications once the operation that has ended their retries stands still', async () => {
+    const { queue } = await failIn('long.dlq', numbered(30));
+    const countNotified = async () => {
+      const filter = { kinds: undefined, queues: [queue], tracked: [] };
+      const { counts } = await inTransaction(system.pool, (client) => countCauses(client, 'channel', filter));
+      return counts.flatMap(({ kinds }) => kinds.map(({ count }) => count));
+    };
+    const selection = { filter: { queue, state: 'retrying' } };
+    const { id } = await system.post('/v0/dead-letters/redrive', { selection, canary: {} });
+    expect(await countNotified()).toEqual([]);
+    await system.post(`/v0/operations/${String(id)}/pause`, {});
+    expect((await countNotified())[0]).toBeGreaterThan(15);
   });
 
   test('can be edited by their ID', async () => {

@@ -8,6 +8,7 @@ import { openStoredBody } from './body.ts';
 import { isFree } from './edit.ts';
 import {
   fieldsIn,
+  findRounded,
   hasNewDuplicate,
   hasPlaceholder,
   isSame,
@@ -33,11 +34,19 @@ function requireSame(old: JsonNode, now: JsonNode, editable: readonly string[], 
 }
 
 function rulesOfData(old: JsonNode | undefined, now: JsonNode | undefined): Rule[] {
-  if (old && now) return rulesBetween(old, now);
+  if (old && now) {
+    const rules = rulesBetween(old, now);
+    const rounded = findRounded(old, rules);
+    if (rounded)
+      throw new BodyError(
+        `${rounded.field} has a long number that your tool has rounded. Use one that keeps all digits`,
+      );
+    return rules;
+  }
   if (old) throw new BodyError('its line lacks the field data');
   if (now)
     throw new BodyError(
-      'its export has no field data, because its body is not plain JSON. Use rules, or change received.bytes',
+      'its export has no field data, because its body is compressed or not JSON. Use rules, or change received.bytes',
     );
   return [];
 }

@@ -132,3 +132,16 @@ test('the corrected body parses to the changed data', () => {
     { seed: 1, numRuns: 300 },
   );
 });
+
+test.each([
+  ['turned into a string', '"820982911946154500"'],
+  ['made part of a text', '"ord-8.209829119461545e+17"'],
+])('a long number that jq has rounded and %s is refused', (_, value) => {
+  const [kind, letter] = [deadLettersOf('billing.dlq'), letterWith({ body: '{"id":820982911946154508}' })];
+  const line = writeDocument(documentOf(kind, letter, 'queue'))
+    .toString()
+    .replace('820982911946154508', value);
+  expect(rulesFromExport(kind, letter, line, { source: 'queue' })).toEqual({
+    refusal: 'body.id has a long number that your tool has rounded. Use one that keeps all digits',
+  });
+});

@@ -16,6 +16,18 @@ function isPrintedDouble(text: string): boolean {
   return [String(number), number.toPrecision(17)].some((printed) => digitsOf(printed) === digitsOf(text));
 }
 
+const NUMBERS = /\d+(\.\d+)?(e\+?\d+)?/gi;
+
+/** Returns the first rule whose value has a long number of the old text in rounded form, as when jq has turned it into a string. */
+export function findRounded(old: JsonNode, rules: readonly FieldRule[]): FieldRule | undefined {
+  const written = new Set(old.text.match(NUMBERS));
+  const doubles = new Set([...written].filter((number) => !isPrintedDouble(number)).map(Number));
+  const isRounded = (number: string) => doubles.has(Number(number)) && isPrintedDouble(number) && !written.has(number);
+  return doubles.size > 0
+    ? rules.find((rule) => rule.action === 'set' && rule.value.match(NUMBERS)?.some(isRounded))
+    : undefined;
+}
+
 /** Of duplicate keys, the last one counts, as in jq. */
 export const fieldsIn = (node: JsonNode): Map<string, JsonNode> =>
   new Map(membersOf(node).map(({ name, value }) => [name, value]));

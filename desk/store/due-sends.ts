@@ -42,6 +42,12 @@ export async function countUnsent(database: Database, operation: string): Promis
   return (await rowsOf<{ letters: number }>(database, text, [operation]))[0]?.letters ?? 0;
 }
 
+/** Counts the letters of an operation that were published again after a crash. It uses the index `letter_sends_repeated`. */
+export async function countRepeated(database: Database, operation: string): Promise<number> {
+  const text = 'select count(*)::int as letters from ingestion.letter_sends where repeats > 0 and operation = $1';
+  return (await rowsOf<{ letters: number }>(database, text, [operation]))[0]?.letters ?? 0;
+}
+
 /** A backlog has the unsent letters of one operation for one queue, or else the retries of that queue. */
 export interface Backlog {
   kind: string;

@@ -19,7 +19,7 @@ import {
   type Operation as KnownOperation,
   type StateChange,
 } from '../../../db/destination/dead-letters/operations.ts';
-import { countUnsent } from '../../../desk/store/due-sends.ts';
+import { countRepeated, countUnsent } from '../../../desk/store/due-sends.ts';
 import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import type { TeamRole } from '../../../messages/teams.ts';
@@ -140,6 +140,11 @@ export const Operation = named('Operation', {
     { description: 'A cancelled operation does not touch its waiting messages.' },
   ),
   reasons: Reasons,
+  repeated: Type.Optional(
+    Type.Integer({
+      description: 'How many of its letters a crash may have sent to their service twice. Missing if 0.',
+    }),
+  ),
   refusals: Type.Optional(
     Type.Array(Type.Object({ why: Type.String(), count: Type.Integer() }), {
       description: 'The five most frequent reasons for `not_corrected`, largest first. Missing if there are none.',
@@ -229,8 +234,13 @@ export function registerOperations(
     const fates = (known ?? (await readFates([operation]))).get(operation.id);
     const maySend = operation.underWay > 0 && operation.state !== 'done';
     const unsent = maySend ? await countUnsent(pool, operation.id) : 0;
+    const repeated = operation.queues.length > 0 ? await countRepeated(pool, operation.id) : 0;
     const refusals = operation.notCorrected > 0 && { refusals: await countRefused(pool, operation.id) };
-    return { ...shownOperation(operation, kinds, fates, await explainStop(operation, fates), unsent), ...refusals };
+    return {
+      ...shownOperation(operation, kinds, fates, await explainStop(operation, fates), unsent),
+      ...refusals,
+      ...(repeated > 0 && { repeated }),
+    };
   }
 
   /** Rejects with an `ApiError` unless the operation exists, and the caller has this role on all its queues. */

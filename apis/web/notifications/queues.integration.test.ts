@@ -283,7 +283,7 @@ test.each([false, true])(
       `update ingestion.messages set error_message = 'no rate for "Atlantis"' where state = 'waiting'`,
     );
     const sent = await check([failing('billing')]);
-    const command = 'npx order-ingestion dead-letters explain --state retrying --queue billing';
+    const command = 'npx order-ingestion dead-letters explain --queue billing';
     const detail = expect.stringContaining('no rate for') as unknown;
     expect(sent).toMatchObject([about({ common_fields: ['body.country'], detail, command })]);
     expect(JSON.stringify(sent).includes('Atlantis')).toBe(quotes);

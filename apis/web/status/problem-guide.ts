@@ -244,7 +244,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   service_failing: {
     topic: RABBITMQ,
     meaning: 'A service rejects most of its [retries](../rabbitmq/retries.md). They slow down until it has recovered.',
-    action: 'Run `dead-letters explain --state retrying --queue NAME`. The retries catch up automatically.',
+    action: 'Run `dead-letters explain --queue NAME`. The retries catch up automatically.',
     fields: [
       '`queue`',
       '`count`, `common_fields`, and the most frequent error in `detail`. `quotes` adds `common_where`',

@@ -7,8 +7,7 @@ import { overIf, rule, STANDSTILL } from './rule.ts';
 /** Fewer failures are more likely a few bad messages than an outage. */
 const FEWEST_FAILURES = 10;
 
-export const explainRetrying = (queue: string): string =>
-  `dead-letters explain --state retrying --queue ${shellWord(queue)}`;
+export const explainRetrying = (queue: string): string => `dead-letters explain --queue ${shellWord(queue)}`;
 
 export const serviceFailing = rule({
   severity: 'problem',
@@ -23,8 +22,9 @@ export const serviceFailing = rule({
   // Between two long delays, nothing shows how the service is doing.
   absence: ({ queue }, { retries }) =>
     overIf(retries && !retries.queues.some((one) => one.queue === queue && one.hasWaiting && one.survived === 0)),
-  over: ({ queue }) => `the service of queue ${queue} no longer rejects its retries`,
-  many: ['The services of # queues reject their retries', 'the services of # queues no longer reject their retries'],
+  // The service may still be broken, as when its letters have used up their attempts.
+  over: ({ queue }) => `queue ${queue} has no more rejected retries to report`,
+  many: ['The services of # queues reject their retries', '# queues have no more rejected retries to report'],
   causes: STANDSTILL,
 });
 

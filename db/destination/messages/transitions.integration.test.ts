@@ -167,6 +167,7 @@ const CASES: Record<string, Case> = {
     changes: from(['waiting', 'stored', 'dead'], {
       ...NEW_CYCLE,
       ...NEW_DEATH,
+      cause_key: uuidOf(causeKey('attempts_exhausted', 'invalid_message', 'new')),
       attempt: 1,
       due_at: 'future',
       notified: [],
@@ -187,6 +188,12 @@ const CASES: Record<string, Case> = {
       },
     },
     unless: ['cycle = 3'],
+  },
+  endRetries: {
+    run: apply(transitions.endRetries),
+    given: { operation: null, died_in: 'billing', first_seen_at: new Date(0) },
+    changes: { waiting: { ...REVISED, state: 'dead', due_at: null, died_at: 'past', reason: 'attempts_exhausted' } },
+    unless: ['operation = message_id', 'died_in = null'],
   },
   giveBack: {
     run: apply(transitions.giveBack),
@@ -217,6 +224,7 @@ const CASES: Record<string, Case> = {
         ...NOTIFIED,
         ...NO_ERROR,
         ...NEW_ERROR,
+        cause_key: uuidOf(causeKey(dead.reason, 'invalid_message', 'new')),
         state: 'waiting',
         freed_at: null,
         due_at: 'now',

@@ -6,6 +6,7 @@ import { countByQueue, type LetterGroup } from '../dead-letters/dead-letters.ts'
 import { HAS_FATE } from '../dead-letters/fates.ts';
 import { IS_KNOWN, KNOWN_LETTERS } from '../dead-letters/known.ts';
 import { totalsOfQueues } from '../dead-letters/letters-sql.ts';
+import { AWAITING_OPERATION } from '../dead-letters/retrying.ts';
 import { EVERYTHING } from '../dead-letters/scope.ts';
 import { TOTALS_NOW } from '../totals.ts';
 
@@ -107,7 +108,8 @@ interface CauseFilter {
 
 /**
  * Counts dead letters by cause, in one consistent read. To stay cheap, it reads only the totals and the dead letters added since the last
- * check. The totals have no queues, so it counts the letters of `queues` in an index instead. Known letters do not count.
+ * check. The totals have no queues, so it counts the letters of `queues` in an index instead. Known letters do not count, and
+ * neither do retrying ones that are only dead until their operation takes them.
  */
 export async function countCauses(
   client: PoolClient,
@@ -125,15 +127,19 @@ export async function countCauses(
          from ingestion.notification_channels c join ingestion.letter_sends s on ${HAS_FATE} and s.ended_at > c.looked_at
               join ingestion.acts a on a.operation = s.operation and a.message_id = s.message_id
               join ingestion.messages m on m.message_id = s.message_id and m.cycle = s.cycle where c.name = $1 and ${isInQueues} and not ${IS_KNOWN}
+     ), awaiting as materialized (
+       select message_id, cause_key, kind, state from ${AWAITING_OPERATION} m where ${isInQueues} and not ${IS_KNOWN}
      ), recent as (
        select cause_key, kind, state from ingestion.messages m
         where died_at > (select deaths_until from ingestion.notification_channels where name = $1) and died_at <= (table latest)
           and ${isInQueues} and not exists (select from returned r where r.message_id = m.message_id) and not ${IS_KNOWN}
+          and message_id not in (select message_id from awaiting)
         order by died_at desc limit ${MAX_RECENT}
      ), counted as (
        select cause_key, kind, max(reason) as reason, sum(messages) as letters, sum(recent) as recent, sum(returned) as returned
          from (select cause_key, kind, state, reason, messages, 0 as recent, 0 as returned from ${totals} t
                union all select cause_key, kind, state, null, -1, 0, 0 from ${KNOWN_LETTERS} k where ${isInQueues}
+               union all select cause_key, kind, state, null, -1, 0, 0 from awaiting
                union all select cause_key, kind, state, null, 0, 1, 0 from recent
                union all select cause_key, kind, state, null, 0, 0, 1 from returned where was_taken) t
         where state = 'dead' and cause_key is not null and ($2::text[] is null or kind = any ($2)) group by 1, 2 having sum(messages) > 0

@@ -226,6 +226,7 @@ export function createOperations(page, filter) {
         ${comment === null ? nothing : html`<p class="comment small">${foreignText(comment)}</p>`}
         <p class=${state === 'stopped' ? 'fault small firm' : 'note'}>${reasonOf(operation)}</p>
         ${operation.reasons?.map(({ fate, why, count: n }) => html`<p class="note">${text(`send.${fate}`)} (${formats.number(n)}): <span lang="en">${foreignText(why)}</span></p>`)}
+        ${operation.repeated ? html`<p class="note">${count('operation.repeated', operation.repeated)}</p>` : nothing}
         ${operation.refusals?.map(({ why, count: n }) => html`<p class="note">${foreignText(text('letters.not-corrected', { why }))} (${formats.number(n)})</p>`)}
         <div role="progressbar" aria-labelledby="operation-${id}" aria-valuenow=${Math.round(share * 100)}>
           ${bar(parts)}

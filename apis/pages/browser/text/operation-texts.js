@@ -32,6 +32,10 @@ export const operationTexts = {
   'operation.messages': ['{n} {message|messages}', '{n} {mensagem|mensagens}'],
   'operation.canary': ['canary batch of {step}, stops above {share}', 'lote do canário: {step}, para acima de {share}'],
   'operation.from-file': ['With the changes of a file', 'Com as mudanças de um arquivo'],
+  'operation.repeated': [
+    'After a crash, the service may have received {n} {letter|letters} twice.',
+    'Após uma queda, o serviço pode ter recebido {n} {mensagem|mensagens} duas vezes.',
+  ],
   'operation.to': ['To queue {queue}', 'Para a fila {queue}'],
   'operation.rate': ['at most {rate}/s', 'no máximo {rate}/s'],
   'operation.died-again': [
