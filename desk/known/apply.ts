@@ -7,8 +7,9 @@ import type { AnyKind } from '../../messages/message-kind.ts';
 import { nameInBroker } from '../../messages/virtual-hosts.ts';
 import { conditionOnLines } from '../search/conditions.ts';
 import { escalateIfOver, holdKnownCauses } from '../store/known-causes.ts';
-import { discardLetters, endRetries, markLetters, type Matcher, unmarkOthers } from '../store/known-letters.ts';
+import { discardLetters, markLetters, type Matcher, unmarkOthers } from '../store/known-letters.ts';
 import { readVirtualHostNames } from '../store/origins.ts';
+import { failDueRetries } from '../store/sends.ts';
 import { coversQueue, type KnownCause, type KnownSelection } from './cause.ts';
 
 export const hasCauseKey = ({ causeKey }: KnownSelection): string =>
@@ -26,7 +27,7 @@ function matcherOf(cause: KnownCause, { hide = [] }: AnyKind): Matcher {
 /** Does to some of its letters what a cause asks for. `takesAll` also discards those that an operator has restored or redriven. */
 export async function enforce(client: PoolClient, cause: KnownCause, messageIds: readonly string[], takesAll: boolean) {
   if (cause.effect === 'keep' || messageIds.length === 0) return;
-  await endRetries(client, cause, messageIds);
+  await failDueRetries(client, messageIds, `known cause ${cause.id.slice(0, 8)} allows no retries`);
   if (cause.effect === 'discard') await discardLetters(client, cause, messageIds, takesAll);
 }
 

@@ -3,7 +3,6 @@ import { change } from '../../db/destination/messages/change.ts';
 import { discard } from '../../db/destination/messages/transitions.ts';
 import { type PoolClient, rowsOf } from '../../db/pool.ts';
 import type { KnownCause } from '../known/cause.ts';
-import { failSends, type SendKey } from './sends.ts';
 
 /** SQL that decides on `messages m`. `join` adds `letter_fields f`, and `condition` may be null, which selects nothing. */
 export type Matcher = Record<'join' | 'condition', string>;
@@ -37,20 +36,6 @@ export async function unmarkOthers(
   const text = `delete from ingestion.known_letters
                  where message_id = any ($1::uuid[]) and cause || ' ' || message_id not in (select unnest($2::text[]))`;
   await client.query(text, [messageIds, kept]);
-}
-
-const LOCK_DUE_RETRIES = `
-  select message_id as "messageId", cycle, origin from ingestion.letter_sends
-   where message_id = any ($1::uuid[]) and origin = 'retry' and (state = 'due') is true order by 1 for update`;
-
-/** Makes the letters dead that wait for a retry. A retry that has already been sent runs its course. */
-export async function endRetries(client: PoolClient, { id }: KnownCause, messageIds: readonly string[]): Promise<void> {
-  const why = `known cause ${id.slice(0, 8)} allows no retries`;
-  const sends = await rowsOf<SendKey>(client, LOCK_DUE_RETRIES, [messageIds]);
-  await failSends(
-    client,
-    sends.map((send) => ({ ...send, state: 'not_sent', why })),
-  );
 }
 
 const RECORD_ACTS = `recorded as (

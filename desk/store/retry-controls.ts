@@ -3,7 +3,7 @@
 import { writeAudit } from '../../db/destination/access/users.ts';
 import { type Database, inTransaction, type Pool, rowsOf } from '../../db/pool.ts';
 import { IS_RETRYING } from './counts-by-queue.ts';
-import { failSends, type SendKey } from './sends.ts';
+import { failDueRetries } from './sends.ts';
 
 export interface RetryControl {
   /** The shown name. */
@@ -61,10 +61,6 @@ const STOPPED_LETTERS = `
      and exists (select from ingestion.letter_sends s where s.message_id = m.message_id and s.cycle = m.cycle and ${IS_DUE_RETRY} offset 0)
    order by due_at`;
 const LOCK_LETTERS = `select message_id from ingestion.messages m where message_id = any ($1::uuid[]) and ${IS_STOPPED} order by 1 for update`;
-// A claim that began before the stop may still commit, so we lock the sends, and take only those that have stayed due.
-const LOCK_SENDS = `
-  select message_id as "messageId", cycle, origin from ingestion.letter_sends s
-   where message_id = any ($1::uuid[]) and ${IS_DUE_RETRY} order by 1 for update`;
 
 const WHY = 'an operator has stopped the retries of its queue';
 const AT_ONCE = 1_000;
@@ -82,9 +78,7 @@ export async function endStoppedRetries(
   for (let start = 0; start < ids.length && !stop?.aborted; start += AT_ONCE)
     ended += await inTransaction(pool, async (client) => {
       const locked = await idsOf(client, LOCK_LETTERS, [ids.slice(start, start + AT_ONCE)]);
-      const sends = await rowsOf<SendKey>(client, LOCK_SENDS, [locked]);
-      const failed = sends.map((send) => ({ ...send, state: 'not_sent' as const, why: WHY }));
-      return (await failSends(client, failed)).length;
+      return (await failDueRetries(client, locked, WHY)).length;
     });
   return ended;
 }

@@ -4,7 +4,7 @@ import { bulkOf, type Columns } from '../../db/bulk.ts';
 import { byMessageId, ID, updateOf } from '../../db/destination/messages/change.ts';
 import { writeOrEscape } from '../../db/destination/messages/encoding.ts';
 import { returnToDesk } from '../../db/destination/messages/letter-transitions.ts';
-import { type Database, rowsOf } from '../../db/pool.ts';
+import { type Database, type PoolClient, rowsOf } from '../../db/pool.ts';
 import { escapeUnicode, type Failure } from '../../messages/failure.ts';
 import type { SendOrigin, SendState } from '../../messages/letter-facts.ts';
 
@@ -66,6 +66,24 @@ export async function failSends(database: Database, sends: readonly FailedSend[]
     failed,
     (send) => ({ ...send, why: escapeUnicode(send.why) }),
     async (some) => (await rowsOf<{ id: string }>(database, FAIL, FAILED_SENDS.values(some))).map(({ id }) => id),
+  );
+}
+
+// A claim that began earlier may still commit, so we lock the sends, and take only those that have stayed due.
+const LOCK_DUE_RETRIES = `
+  select message_id as "messageId", cycle, origin from ingestion.letter_sends
+   where message_id = any ($1::uuid[]) and origin = 'retry' and (state = 'due') is true order by 1 for update`;
+
+/** Makes those of the letters dead that wait for a retry, and resolves with their IDs. The caller must have locked the messages. */
+export async function failDueRetries(
+  client: PoolClient,
+  messageIds: readonly string[],
+  why: string,
+): Promise<string[]> {
+  const sends = await rowsOf<SendKey>(client, LOCK_DUE_RETRIES, [messageIds]);
+  return failSends(
+    client,
+    sends.map((send) => ({ ...send, state: 'not_sent', why })),
   );
 }
 

@@ -2,7 +2,6 @@ import { createHmac } from 'node:crypto';
 import { defineKind, Type } from 'order-ingestion/client';
 import { InvalidSignatureError, isSameSignature, type Webhook } from 'order-ingestion/webhooks';
 
-// #region hook
 const slack: Webhook = ({ raw, headers, json }) => {
   const secret = process.env.SLACK_SIGNING_SECRET;
   if (!secret) throw new Error('SLACK_SIGNING_SECRET is not set');
@@ -15,7 +14,6 @@ const slack: Webhook = ({ raw, headers, json }) => {
   if (body?.challenge) return new Response(body.challenge);
   return { key: body?.event_id, type: body?.event?.type, data: body };
 };
-// #endregion
 
 /** Logs messages that mention our Slack app. Slack is not a built-in sender, so the kind has a hook of its own. */
 export const mention = defineKind({
