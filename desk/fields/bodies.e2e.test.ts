@@ -160,8 +160,11 @@ test('conditions look into unpacked and decoded bodies, and count those without 
   expect(await where("body.template=x'; drop table ingestion.messages; -- %\\\0")).toEqual(['', 4]);
 });
 
-test('a field that no letter has is an error, but one that only other letters have is not', async () => {
-  expect(await where('body.tempalte:missing')).toContain('The nearest one is "body.template"');
+const hintFor = async (condition: string) => (await system.get(`/v0/dead-letters?queue=mail&where=${condition}`)).hint;
+
+test('a field that no letter has gets a hint, and one that no letter can have is an error', async () => {
+  expect(await hintFor('body.tempalte:missing')).toContain('The nearest one is "body.template"');
+  expect(await hintFor('body.degrees=42')).toBeUndefined();
   expect(await where('tenant=initech')).toContain('The nearest one is "header.tenant"');
   expect(await where('body.degrees=42')).toEqual(['', 4]);
 });
@@ -197,5 +200,5 @@ test('an erased letter is not found', async () => {
   await system.post('/v0/erasures', { selection: { message_ids: [ids.get('xml')] }, reason: 'asked' });
   await eventually(async () => expect(await find('q=xylophone')).toEqual(['', 3]));
   expect(await find('q=xylophone&state=discarded')).toEqual(['', 0]);
-  expect(await where('app_id=shop')).toContain('No letter shows the field');
+  expect(await hintFor('app_id=shop')).toContain('No letter shows the field');
 });

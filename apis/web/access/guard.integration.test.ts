@@ -39,7 +39,7 @@ async function createGuarded() {
 
 test('only an operator can change something at the desk, and never from a page of another origin', async () => {
   const { app, urls, logIn, count } = await createGuarded();
-  expect(urls).toHaveLength(12);
+  expect(urls).toHaveLength(14);
   const viewer = await logIn('viewer');
   const customer = await logIn('customer');
   const operator = await logIn('operator');
