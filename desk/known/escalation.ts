@@ -16,11 +16,11 @@ export function readRate(text: string): Rate | undefined {
 export const writeRate = ({ letters, seconds }: Rate): string =>
   `${letters}/${Object.entries(UNITS).find(([, length]) => length === seconds)?.[0] ?? `${seconds}s`}`;
 
-/** A cause escalates at this many times its rate so far. */
+/** A cause escalates when it gets letters this many times faster than its average. */
 export const ESCALATION_FACTOR = 10;
 /** Up to this many letters are never an escalation, however rare their cause has been. */
 export const FEW_LETTERS = 20;
-/** A cause that comes in bursts may have one that is this many times its largest so far. */
+/** Some causes come in bursts. A new burst only escalates if it is more than this many times the largest earlier one. */
 const BURST_FACTOR = 2;
 
 /** Returns the largest number of times within `length` milliseconds. The times must be sorted. */

@@ -55,7 +55,10 @@ interface Request {
 /** How often we check that the service's queue still has its bindings, in milliseconds. */
 const CHECK_INTERVAL = 500;
 
-/** Resolves once the signal is aborted, or a binding may be gone. Our queue would then get messages that their publisher should get back. */
+/**
+ * Resolves once the signal is aborted, or the service's queue may have lost a binding. The sample must then end, because our queue would
+ * take messages that RabbitMQ should return to their publisher as unroutable.
+ */
 async function whileBound({ name, place, rabbitmq }: ServiceQueue, bindings: readonly Binding[], signal: AbortSignal) {
   const { get, vhost } = managementOfQueue(place, rabbitmq);
   const path = `/queues/${vhost}/${encodeURIComponent(name.toWellFormed())}/bindings`;

@@ -40,7 +40,7 @@ export function whyNotBound(survey: Survey, name: string): string | undefined {
   if (!queue) return 'the broker has no such queue';
   const bindings = liveBindingsOf(queue);
   if (bindings.length === 0)
-    return 'it only gets messages through the default exchange, to which no second queue can be bound';
+    return 'it only gets messages through the default exchange, and we cannot bind a second queue to that';
   if (queue.isAutoDelete || queue.isExclusive)
     return 'it is deleted when its service leaves, and our queue would then take the messages that publishers should get back';
   return bindings.map((binding) => hazardOfBinding(survey, binding)).find((reason) => reason !== undefined);

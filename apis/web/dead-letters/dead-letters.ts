@@ -6,7 +6,7 @@ import {
   type DeadLetterRow,
   type LetterGroup as KnownGroup,
 } from '../../../db/destination/dead-letters/dead-letters.ts';
-import { countStates } from '../../../db/destination/dead-letters/states.ts';
+import { countSelectedStates } from '../../../db/destination/dead-letters/states.ts';
 import { findHolding } from '../../../db/destination/waits/links.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
@@ -183,7 +183,7 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     const reader = await readerOf(services, request, reply);
     const { selection, notes } = await selectLetters({ state: 'any', ...request.query }, reader);
     if (selection === undefined) return { dead: 0, retrying: 0, discarded: 0 };
-    return { ...(await onDestination(() => countStates(pool, selection))), ...notes };
+    return { ...(await onDestination(() => countSelectedStates(pool, selection))), ...notes };
   });
 
   app.get('/v0/dead-letters', { ...options, schema: lettersSchema }, async (request, reply) => {

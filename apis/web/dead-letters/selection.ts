@@ -5,7 +5,7 @@ import { TAKES } from '../../../db/destination/dead-letters/operations.ts';
 import { countLeftOut, findPreview } from '../../../db/destination/dead-letters/previews.ts';
 import type { Scope } from '../../../db/destination/dead-letters/scope.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
-import { countStates } from '../../../db/destination/dead-letters/states.ts';
+import { countSelectedStates } from '../../../db/destination/dead-letters/states.ts';
 import { statesTakenBy, takesRetrying } from '../../../db/destination/dead-letters/taken.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
@@ -130,7 +130,7 @@ async function readFilter(
 async function countRetrying(asked: LetterFilter, reader: Reader): Promise<number> {
   try {
     const { selection } = await selectLetters({ ...asked, state: 'retrying' }, reader);
-    return selection ? (await onDestination(() => countStates(reader.pool, selection))).retrying : 0;
+    return selection ? (await onDestination(() => countSelectedStates(reader.pool, selection))).retrying : 0;
   } catch (error) {
     // This count is only a note, so it must not stop a command that takes fewer letters.
     if (error instanceof ApiError && error.code === 'TOO_MANY_MATCHES') return MAX_MATCHES.q;

@@ -39,6 +39,11 @@ function nearestTo(field: string, names: Iterable<string>): string | undefined {
 const wordsOf = (field: string): string[] =>
   PROPERTY_FIELDS.includes(field) ? [field.replaceAll('_', '')] : (field.match(/[a-z\d]+/gi) ?? []).slice(1);
 
+/** Whether the field is a credential, or any kind hides it. */
+export const isHiddenField = (kinds: Kinds, field: string): boolean =>
+  (field.startsWith('header.') && isCredentialName(field)) ||
+  [...kinds.values()].some(({ hide = [] }) => isHiddenBy(hide, field));
+
 export interface UnknownField {
   field: string;
   hint: string;
@@ -51,10 +56,8 @@ const MAX_TYPOS = 2;
 /** Throws an `ApiError` if no letter could ever show the field. */
 function describeUnknown(field: string, kinds: Kinds, names: Iterable<string>, isComplete: boolean): UnknownField {
   const quoted = JSON.stringify(field);
-  const isHidden =
-    (field.startsWith('header.') && isCredentialName(field)) ||
-    [...kinds.values()].some(({ hide = [] }) => isHiddenBy(hide, field));
-  if (isHidden) throw new ApiError(400, 'FIELD_HIDDEN', `The field ${quoted} is hidden, so it cannot be filtered.`);
+  if (isHiddenField(kinds, field))
+    throw new ApiError(400, 'FIELD_HIDDEN', `The field ${quoted} is hidden, so it cannot be filtered.`);
   const nearest = nearestTo(field, names);
   const suggestion = nearest === undefined ? '' : ` The nearest one is ${JSON.stringify(nearest)}.`;
   const hint = `No letter ${isComplete ? '' : 'that we had time to check '}shows the field ${quoted}.${suggestion}`;

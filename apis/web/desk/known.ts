@@ -14,8 +14,6 @@ import { readRate, writeRate } from '../../../desk/known/escalation.ts';
 import { readCurrentFields, type SearchContext } from '../../../desk/search/current.ts';
 import { countLettersOfCauses, readKnownCauses } from '../../../desk/store/known-causes.ts';
 import type { Ownership } from '../../../desk/teams/ownership.ts';
-import { isCredentialName } from '../../../messages/credentials.ts';
-import { isHiddenBy } from '../../../messages/fields/fields.ts';
 import { readWhere, WhereError, writeWhere } from '../../../messages/fields/where.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { isDuration, parseDuration } from '../../../runtime/configuration.ts';
@@ -25,7 +23,7 @@ import { FOR_TEAMS } from '../access/guard.ts';
 import { onDestination, plainText } from '../requests.ts';
 import { Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { findUnknownFields } from './known-fields.ts';
+import { findUnknownFields, isHiddenField } from './known-fields.ts';
 import { DURATIONS, KnownAdded, KnownCommand, KnownList, KnownRemoved, type ShownCause } from './known-schema.ts';
 import { choiceOf, chosenAccess, QueueQuery } from './queue-choice.ts';
 import type { QueueViewReader } from './queue-view.ts';
@@ -53,14 +51,10 @@ const removeSchema = {
   response: { 200: KnownRemoved, ...errorAnswers({ 404: 'There is no such known cause.' }) },
 };
 
-const isHidden = (kinds: Kinds, field: string): boolean =>
-  (field.startsWith('header.') && isCredentialName(field)) ||
-  [...kinds.values()].some(({ hide = [] }) => isHiddenBy(hide, field));
-
 function readCondition(text: string, kinds: Kinds): string {
   try {
     const where = readWhere(plainText('where', text) ?? '');
-    if (!isHidden(kinds, where.field)) return writeWhere(where);
+    if (!isHiddenField(kinds, where.field)) return writeWhere(where);
     throw new ApiError(
       400,
       'FIELD_HIDDEN',
@@ -109,7 +103,7 @@ export function registerKnownCauses(
     const ids = causes.map(({ id }) => id);
     const counts = await onDestination(() => countLettersOfCauses(pool, ids));
     // The config may hide a field that it still showed when the cause was added.
-    const shown = (one: string) => (readsData && !isHidden(kinds, readWhere(one).field) ? one : withoutValue(one));
+    const shown = (one: string) => (readsData && !isHiddenField(kinds, readWhere(one).field) ? one : withoutValue(one));
     return causes.map(({ id, state, note, actor, effect, escalatedAt, exceeded, ...cause }) => {
       const { dead = 0, retrying = 0, discarded = 0, added = 0, lastHour = 0 } = counts.get(id) ?? {};
       return {

@@ -1,6 +1,6 @@
 // SQL for the letters that a known cause mutes. `desk/known/` decides which those are.
 
-/** SQL condition on `known_causes c`. */
+/** SQL condition on `known_causes c`. A cause mutes its letters until it ends or escalates. */
 export const IS_MUTING = 'c.ends_at > now() and c.escalated_at is null';
 
 const MUTED = `ingestion.known_causes c join ingestion.known_letters k on k.cause = c.id and ${IS_MUTING}`;
@@ -9,7 +9,7 @@ const MUTED = `ingestion.known_causes c join ingestion.known_letters k on k.caus
 export const isKnown = (messageId: string): string =>
   `(exists (select from ingestion.known_causes c where ${IS_MUTING}) and exists (select from ${MUTED} where k.message_id = ${messageId} offset 0))`;
 
-/** SQL condition on `messages m`. */
+/** SQL condition on `messages m`: a known cause mutes this letter. */
 export const IS_KNOWN = isKnown('m.message_id');
 
 /** A subquery with the rows of `messages` that are known, in any state. It reads no other letters. */

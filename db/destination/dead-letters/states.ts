@@ -4,7 +4,7 @@ import { conditionOf, type LetterState, type Selection, STATE } from './selectio
 export type StateCounts = Record<LetterState, number>;
 
 /** Counts the selected letters in each state. */
-export async function countStates(pool: Pool, selection: Selection): Promise<StateCounts> {
+export async function countSelectedStates(pool: Pool, selection: Selection): Promise<StateCounts> {
   const { sql, values } = conditionOf(selection, 1);
   const text = `select ${STATE}, count(*)::int from ingestion.messages m where ${sql} group by 1`;
   const rows = await rowsOf<[LetterState, number]>(pool, { rowMode: 'array', text, values });
