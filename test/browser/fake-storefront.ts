@@ -34,9 +34,9 @@ export interface MadeUpAnswers {
  * responses, which makes rare states easy to reproduce.
  */
 export async function startMadeUpStorefront(
-  options: { port?: number; maxAttempts?: number; maxClients?: number; pages?: Pages } = {},
+  options: { port?: number; maxAttempts?: number; maxClients?: number; hasSockets?: boolean; pages?: Pages } = {},
 ) {
-  const { maxAttempts = 5, maxClients = 10 } = options;
+  const { maxAttempts = 5, maxClients = 10, hasSockets = true } = options;
   const logger = pino({ level: 'silent' });
   const registry = new Registry();
   const metrics = createWebMetrics(registry, config.kinds);
@@ -47,6 +47,7 @@ export async function startMadeUpStorefront(
   await registerFeedSocket(app, { feed, clients, metrics, maxClients });
   await registerPages(app, options.pages ?? (await pagesOf(config.kinds)));
   app.addHook('preHandler', (request, _reply, done) => {
+    if (request.ws && !hasSockets) throw new ApiError(503, 'TOO_MANY_CLIENTS', 'No WebSocket gets through.');
     if (answers.failure !== undefined && request.url.startsWith('/v0/')) throw answers.failure;
     done();
   });

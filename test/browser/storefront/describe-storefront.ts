@@ -10,7 +10,7 @@ export interface StorefrontOfTest extends MadeUpStorefront, Visits {
   /** Adds some activity of every kind. */
   fill: () => void;
   /** Starts a new, empty storefront on the same port after a stop. */
-  startAgain: (options?: { maxClients?: number }) => Promise<void>;
+  startAgain: (options?: { maxClients?: number; hasSockets?: boolean }) => Promise<void>;
 }
 
 /** Describes tests of the storefront's page, each with its own fake storefront. */

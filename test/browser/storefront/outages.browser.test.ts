@@ -8,6 +8,15 @@ import { describeStorefront } from './describe-storefront.ts';
 const noticeOf = (page: Page, words: RegExp) =>
   page.locator('.notice').filter({ has: page.locator('p', { hasText: words }) });
 
+/** The button disappears if the page reconnects by itself first. */
+const tryNow = (page: Page) =>
+  page
+    .getByRole('button', { name: 'Try now' })
+    .click({ timeout: 5_000 })
+    .catch(() => undefined);
+
+const SUMMARY = /^Reconnected after .* In the meantime: 20 orders stored, 1 dead letter\./;
+
 describeStorefront((shop, chromium) => {
   test('shows outages of the destination database and of the broker', async () => {
     shop.fill();
@@ -36,14 +45,22 @@ describeStorefront((shop, chromium) => {
     await shop.startAgain();
     shop.feed.connection('endput', 'up', Date.now());
     shop.feed.totals(fakeTotals({ stored: 300, dead: 4 }));
-    await page
-      .getByRole('button', { name: 'Try now' })
-      .click({ timeout: 5_000 })
-      .catch(() => undefined);
-    await noticeOf(page, /^Reconnected after .* In the meantime: 20 orders stored, 1 dead letter\./).waitFor();
-    expect(await numberIn(page, '#total-stored')).toBe(300);
+    // The summary disappears after a while, so we watch for it during the click.
+    await Promise.all([noticeOf(page, SUMMARY).waitFor(), tryNow(page)]);
+    await eventually(async () => expect(await numberIn(page, '#total-stored')).toBe(300));
     expect(await numberIn(page, '#total-dead')).toBe(4);
     expect(errors()).toEqual([]);
+  });
+
+  test('reports the gap if it polls a restarted server before that has totals', async () => {
+    shop.fill();
+    const { page } = await shop.open();
+    await eventually(async () => expect(await numberIn(page, '#total-stored')).toBe(280));
+    await shop.stop();
+    await shop.startAgain({ hasSockets: false });
+    await Promise.all([page.waitForResponse((one) => one.url().includes('/ws/frames') && one.ok()), tryNow(page)]);
+    shop.feed.totals(fakeTotals({ stored: 300, dead: 4 }));
+    expect(await noticeOf(page, /^Reconnected/).textContent()).toMatch(/In the meantime: 20 orders stored/);
   });
 
   test('says that the feed is unreachable from the start, and recovers', async () => {
@@ -56,10 +73,7 @@ describeStorefront((shop, chromium) => {
     await shop.stop();
     await shop.startAgain();
     shop.fill();
-    await notice
-      .getByRole('button', { name: 'Try now' })
-      .click({ timeout: 5_000 })
-      .catch(() => undefined);
+    await tryNow(page);
     await notice.waitFor({ state: 'detached' });
     await eventually(async () => expect(await numberIn(page, '#total-stored')).toBe(280));
     await page.locator('#flow[aria-busy=false]').waitFor();

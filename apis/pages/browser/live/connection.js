@@ -186,7 +186,9 @@ export function startConnection({ text: { text, count }, formats, notices, state
   function summarize(frame) {
     if (!loss) return;
     if (frame.type === 'delta') loss.behind -= 1;
-    else loss = { ...loss, behind: frame.type === 'resumed' ? frame.missed : 0, hasGap: frame.type === 'snapshot' };
+    else loss.behind = frame.type === 'resumed' ? frame.missed : 0;
+    // A later resume does not close the gap before a snapshot.
+    loss.hasGap ||= frame.type === 'snapshot';
     // A server that has just started has no totals yet.
     if (loss.behind > 0 || !state.totals) return;
     const [before, after] = [sumOf(loss.before), sumOf(state.totals)];
