@@ -1,5 +1,6 @@
 import type { AttemptRecord } from '../../messages/attempt-record.ts';
 import { reasonOf } from '../../runtime/errors.ts';
+import type { SnapshotCursor } from '../snapshot-cursor.ts';
 
 /** Keeps every attempt for `ATTEMPT_LOG_TTL`. Its methods reject with an `AttemptLogUnavailableError` during an outage. */
 export interface AttemptLog {
@@ -17,16 +18,14 @@ export interface AttemptLog {
   /** Replaces each of these messages' records with the result of `change`. Return the same object from `change` to skip a record. */
   rewrite(messageIds: readonly string[], change: (record: AttemptRecord) => AttemptRecord): Promise<void>;
   /** Reads what was written since the call that returned `cursor`. The first call only returns a cursor. MongoDB cannot do this. */
-  readSince?(cursor: LogCursor | undefined, limit: number): Promise<NewRecords>;
+  readSince?(cursor: SnapshotCursor | undefined, limit: number): Promise<NewRecords>;
   /** Deletes all expired records now. MongoDB does that by itself. */
   expire?(): Promise<void>;
   close(): Promise<void>;
 }
 
-export type LogCursor = Record<'snapshot' | 'at', string>;
-
 export interface NewRecords {
-  cursor: LogCursor | undefined;
+  cursor: SnapshotCursor | undefined;
   count: number;
   /** A random sample if `count` exceeds the limit. */
   records: AttemptRecord[];

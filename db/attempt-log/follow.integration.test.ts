@@ -5,7 +5,7 @@ import type { AttemptRecord } from '../../messages/attempt-record.ts';
 import { erasedRecord } from '../../messages/erased.ts';
 import { createDatabase } from '../../test/harness/databases.ts';
 import { createPool, inTransaction } from '../pool.ts';
-import type { LogCursor } from './attempt-log.ts';
+import type { SnapshotCursor } from '../snapshot-cursor.ts';
 import { readSince } from './follow.ts';
 import { openAttemptLog } from './open.ts';
 
@@ -24,7 +24,7 @@ test('each record is read once, even if it commits late or is erased, and a burs
   const pool = createPool(url, { name: 'test', logger });
   const log = await openAttemptLog(url, 3_600_000, logger);
   onTestFinished(() => Promise.all([log.close(), pool.end()]).then(drop));
-  let cursor: LogCursor | undefined;
+  let cursor: SnapshotCursor | undefined;
   const next = async () => {
     const read = await readSince(pool, cursor, 3);
     cursor = read.cursor;

@@ -1,8 +1,8 @@
-// Reads the records that were committed since the last read. Their times cannot tell, because a slow writer commits old records after
-// newer ones. So the cursor is a snapshot, and a record is new if that snapshot could not see its transaction.
+// Reads the records that were committed since the last read.
 import { isDatabaseError } from '../errors.ts';
 import { type Pool, rowsOf } from '../pool.ts';
-import type { LogCursor, NewRecords } from './attempt-log.ts';
+import { CURSOR, isWrittenAfter, type SnapshotCursor } from '../snapshot-cursor.ts';
+import type { NewRecords } from './attempt-log.ts';
 
 /** Bounds the scan. A record that took longer than this to reach the log is skipped. */
 const LATEST = '2 minutes';
@@ -10,17 +10,15 @@ const LATEST = '2 minutes';
 /** An erasure starts a record's JSON with this, so that the new version of its row does not count as a new attempt. */
 export const REWRITTEN = ' ';
 
-const CURSOR = `json_build_object('snapshot', pg_current_snapshot()::text, 'at', now()) as cursor`;
 const READ = `
   with fresh as materialized (
     select ctid from ingestion_log.attempts
      where pg_current_snapshot()::text <> $1::pg_snapshot::text and processed_at > $2::timestamptz - interval '${LATEST}'
-       and case when age(xmin) <= (select age(pg_snapshot_xmax($1)::xid)) or xmin = any (array(select pg_snapshot_xip($1)::xid))
-                then not starts_with(document::text, '${REWRITTEN}') end)
+       and case when ${isWrittenAfter('$1')} then not starts_with(document::text, '${REWRITTEN}') end)
   select ${CURSOR}, (select count(*)::int from fresh) as count, coalesce(json_agg(document), '[]') as records
     from ingestion_log.attempts where ctid = any (array(select ctid from fresh order by random() limit $3))`;
 
-export async function readSince(pool: Pool, cursor: LogCursor | undefined, limit: number): Promise<NewRecords> {
+export async function readSince(pool: Pool, cursor: SnapshotCursor | undefined, limit: number): Promise<NewRecords> {
   const nothing = { cursor, count: 0, records: [] };
   try {
     const [row] = await (cursor

@@ -1,5 +1,4 @@
 // Reads the deaths and sends of letters for display.
-import type { Scope } from '../../db/destination/dead-letters/scope.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import type { SendOrigin, SendState } from '../../messages/letter-facts.ts';
 import { decodeQueue } from './queues.ts';
@@ -59,50 +58,4 @@ export async function readSends(pool: Pool, messageId: string): Promise<KnownSen
     queue: decodeQueue(send.queue),
     deadLetterQueue: decodeQueue(send.deadLetterQueue),
   }));
-}
-
-/** A retry or redrive whose letter has died again, or was not seen again. */
-export interface EndedSend {
-  messageId: string;
-  kind: string;
-  source: string;
-  title: string | null;
-  cycle: number;
-  origin: SendOrigin;
-  endedAt: Date;
-  /** Null unless the letter has died again. */
-  error: string | null;
-  /** Set if that death has led to a retry. */
-  retryAt: Date | null;
-}
-
-/** A send gets its `ended_at` before its transaction commits, so we only read the ends that are this old. */
-const COMMIT_DELAY = `interval '1 s'`;
-/** A reader that has fallen behind skips the ends that are older than this. */
-const LONGEST_PERIOD = `interval '10 s'`;
-
-const HAS_ENDED = `state in ('not_seen_again', 'died_again') and ended_at > greatest($1::timestamptz, now() - ${LONGEST_PERIOD})
-  and ($2::text[] is null or (select died_in from ingestion.messages where message_id = letter_sends.message_id) = any ($2))`;
-
-const COUNT_ENDED = `
-  select (now() - ${COMMIT_DELAY})::text as until, count(*)::int from ingestion.letter_sends
-   where ${HAS_ENDED} and ended_at <= now() - ${COMMIT_DELAY}`;
-
-const LATEST_ENDED = `
-  select s.message_id as "messageId", m.kind, m.source, m.title, s.cycle, s.origin, s.ended_at as "endedAt",
-         (select error from ingestion.letter_deaths where message_id = s.message_id and cycle = s.cycle) as error,
-         (select due_at from ingestion.letter_sends where message_id = s.message_id and cycle = s.cycle + 1 and origin = 'retry') as "retryAt"
-    from (select * from ingestion.letter_sends where ${HAS_ENDED} and ended_at <= $3::timestamptz order by ended_at desc limit $4) s
-   cross join lateral (select * from ingestion.messages where message_id = s.message_id and erased_cycle is null limit 1) m
-   order by s.ended_at`;
-
-/** Counts the sends that have ended after `since`, and reads the latest `limit` of them. Pass `until` as `since` in the next call. */
-export async function readEndedSends(pool: Pool, scope: Scope, since: string | undefined, limit: number) {
-  const [{ until, count } = { until: since, count: 0 }] = await rowsOf<{ until: string; count: number }>(
-    pool,
-    COUNT_ENDED,
-    [since, scope],
-  );
-  const latest = count > 0 ? await rowsOf<EndedSend>(pool, LATEST_ENDED, [since, scope, until, limit]) : [];
-  return { until, count, latest };
 }

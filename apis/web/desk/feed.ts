@@ -1,6 +1,7 @@
 // Shows the outcomes of retries and redrives in the live feed. A send has no attempt record, so we poll the table of sends.
 import { EVERYTHING, type Scope } from '../../../db/destination/dead-letters/scope.ts';
-import { type EndedSend, readEndedSends } from '../../../desk/store/history.ts';
+import type { SnapshotCursor } from '../../../db/snapshot-cursor.ts';
+import { type EndedSend, readEndedSends } from '../../../desk/store/ended-sends.ts';
 import type { AttemptRecord } from '../../../messages/attempt-record.ts';
 import type { Task } from '../../../runtime/tasks.ts';
 import { showAttempts } from '../feed/attempts.ts';
@@ -12,10 +13,10 @@ const SENDS_AT_ONCE = 200;
 
 /** Each call of the returned function resolves with the number of sends that have ended since the last one, and with a sample of them. */
 export function createSendsReader(context: FeedContext) {
-  let since: string | undefined;
+  let since: SnapshotCursor | undefined;
   return async (scope: Scope): Promise<{ records: AttemptRecord[]; count: number }> => {
-    const { until, count, latest } = await readEndedSends(context.pool, scope, since, SENDS_AT_ONCE);
-    since = until;
+    const { cursor, count, latest } = await readEndedSends(context.pool, scope, since, SENDS_AT_ONCE);
+    since = cursor;
     return { records: latest.map((send) => recordOf(send, context)), count };
   };
 }
@@ -48,10 +49,10 @@ function recordOf(send: EndedSend, { kinds, maxAttempts, showsFailures }: FeedCo
     origin: { system: send.source },
     // If only successes are public, they must not reveal what has been a dead letter.
     title: (showsFailures ? send.title : null) ?? send.kind,
-    processed_at: send.endedAt.toISOString(),
+    processed_at: new Date(send.endedAt).toISOString(),
     outcome: error === null ? 'succeeded' : retryAt ? 'retrying' : 'dead',
     ...(error !== null && { error: { kind: 'transient', message: error } }),
-    ...(retryAt && { next_attempt_at: retryAt.toISOString() }),
+    ...(retryAt && { next_attempt_at: new Date(retryAt).toISOString() }),
     consumer: '',
   };
 }

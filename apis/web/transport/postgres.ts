@@ -1,5 +1,6 @@
 // The web process on PostgreSQL alone. All messages wait in the scheduler, and the feed reads the attempt log.
-import type { AttemptLog, LogCursor } from '../../../db/attempt-log/attempt-log.ts';
+import type { AttemptLog } from '../../../db/attempt-log/attempt-log.ts';
+import type { SnapshotCursor } from '../../../db/snapshot-cursor.ts';
 import { writeOrReport } from '../../../db/attempt-log/write.ts';
 import { usesBroker } from '../../../db/destination/recovery/pairing.ts';
 import { notifyLanes } from '../../../db/destination/scheduler/poll.ts';
@@ -58,7 +59,7 @@ export function postgresTransport(context: Context): Transport {
     },
     follow(audience, tasks): undefined {
       const { feed, isIdle } = audience;
-      let cursor: LogCursor | undefined;
+      let cursor: SnapshotCursor | undefined;
       async function readAttempts(): Promise<void> {
         const read = await attemptLog.readSince?.(cursor, RECORDS_AT_ONCE);
         cursor = read?.cursor;
