@@ -293,6 +293,7 @@ CREATE TABLE ingestion.letter_sends (
   cycle integer NOT NULL, queue integer NOT NULL, dead_letter_queue integer, canary_detour integer,
   repeats smallint NOT NULL DEFAULT 0, moves smallint NOT NULL DEFAULT 0, seems_republished boolean,
   origin text COLLATE "C" NOT NULL, state text COLLATE "C" NOT NULL, route bytea, why text,
+  ended_by_operation boolean NOT NULL DEFAULT false,
   CONSTRAINT letter_sends_pkey PRIMARY KEY (message_id, cycle, origin)
 );
 CREATE INDEX letter_sends_due ON ingestion.letter_sends USING btree (COALESCE(operation, '00000000-0000-0000-0000-000000000000'::uuid), queue, ( CASE WHEN (operation IS NULL) THEN cycle ELSE 0 END), due_at) WHERE ((state = ANY (ARRAY['due'::text, 'sending'::text])) AND (origin <> 'return'::text));

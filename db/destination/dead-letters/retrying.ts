@@ -26,7 +26,7 @@ const END = `
   ), changed as (
     ${updateOf(endRetries, 'm.message_id = any (array(table locked))')} returning m.message_id, m.cycle
   )
-  update ingestion.letter_sends s set state = 'not_sent', why = '${WHY}', started_at = now(), ended_at = now()
+  update ingestion.letter_sends s set state = 'not_sent', why = '${WHY}', ended_by_operation = true, started_at = now(), ended_at = now()
     from changed m where ${OF_DUE_RETRY}`;
 
 /** A subquery with the rows of `messages` whose retries a running operation has ended, and which it has yet to take. */
@@ -35,7 +35,7 @@ export const AWAITING_OPERATION = `(
                     where finished_at is null and state = 'running' and (filter is null or filter ? 'state')) listed
    cross join lateral (select * from ingestion.messages where message_id = listed.message_id and state = 'dead' offset 0) m
    where m.operation is null and exists (
-     select from ingestion.letter_sends s where s.message_id = m.message_id and s.cycle = m.cycle and s.why = '${WHY}' offset 0))`;
+     select from ingestion.letter_sends s where s.message_id = m.message_id and s.cycle = m.cycle and s.ended_by_operation offset 0))`;
 
 /** Makes the retrying letters among these dead letters. Those that stay with their service keep retrying. Call it in a transaction. */
 export async function endRetriesOf(client: PoolClient, messageIds: readonly string[]): Promise<void> {
