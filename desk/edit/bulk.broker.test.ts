@@ -124,6 +124,8 @@ describe.concurrent('retrying letters', () => {
     const { change, counts } = await failIn('long.dlq', numbered(2));
     await expect(change('discard', { comment: 'why' })).rejects.toThrow('2 retrying letters do');
     expect((await change('redrive', { dryRun: true })).notes).toContain('leaves out 2 retrying letters');
+    const some = await change('redrive', { dryRun: true, where: ['body.qty>=1'] });
+    expect(some.notes).toContain('leaves out 1 retrying letter.');
     expect(await counts()).toMatchObject({ dead: 0, retrying: 2 });
   });
 

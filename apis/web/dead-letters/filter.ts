@@ -3,6 +3,7 @@ import Type, { type Static } from 'typebox';
 import type { LetterOrder } from '../../../db/destination/dead-letters/dead-letters.ts';
 import type { Hit } from '../../../db/destination/dead-letters/scan.ts';
 import type { DeadLetterFilter, Selection } from '../../../db/destination/dead-letters/selection.ts';
+import { countSelectedStates } from '../../../db/destination/dead-letters/states.ts';
 import type { SearchContext } from '../../../desk/search/current.ts';
 import { searchSelection } from '../../../desk/search/search.ts';
 import type { Access } from '../../../desk/teams/access.ts';
@@ -14,7 +15,7 @@ import { DEATHS, type ForeignDeath } from '../../../messages/foreign-death.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
-import { withinTime } from '../requests.ts';
+import { onDestination, withinTime } from '../requests.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
 import { FateName } from '../desk/letter-facts.ts';
 import { findUnknownFields } from '../desk/known-fields.ts';
@@ -177,36 +178,57 @@ async function collect(hits: AsyncIterable<Hit>, most: number, page: Page | unde
   return { matches, unread };
 }
 
+/** The selection is undefined if the filter can never match. It lacks `q` and `where`, whose hits you can read with `search.scan`. */
+async function readFilterAndSearch(asked: LetterFilter, { readsData, ...reader }: Reader, page?: Page) {
+  const { q } = asked;
+  const filter = readLetterFilter(await withQueueNames(asked, reader), reader.kinds);
+  const { scope } = reader.access;
+  const where = readConditions(asked.where);
+  const selection = filter && { scope, filter, messageIds: page?.only === undefined ? undefined : [page.only] };
+  if (!selection || (q === undefined && where.length === 0)) return { selection };
+  if (where.length > 0 && !readsData)
+    throw new ApiError(401, 'NOT_LOGGED_IN', 'A filter by fields reads the bodies of letters. Log in as a viewer.');
+  const search = { kinds: reader.kinds, wanted: q === undefined ? undefined : wantedOf(q), where, readsData };
+  const by = where.length > 0 ? 'where' : 'q';
+  const limit = { time: SEARCH_TIME[by], message: `There are too many letters to search. ${ADVICE}` };
+  const scan = <Result>(read: (hits: AsyncIterable<Hit>) => Promise<Result>) =>
+    withinTime(limit, reader.signal, (signal) => read(searchSelection({ ...reader, signal }, selection, search, page)));
+  return { selection, search: { q, where, scan, maxMatches: MAX_MATCHES[by] } };
+}
+
 /**
  * Turns the filter of a request into a selection, which is undefined if it can never match. The search finds all its matches, or only
  * those on one `page`. `typo` is the hint for a field that seems misspelled, and whose condition therefore holds for all letters.
  */
 export async function selectLetters(
   asked: LetterFilter,
-  { readsData, ...reader }: Reader,
+  reader: Reader,
   page?: Page,
 ): Promise<{ selection: Selection | undefined; notes: SearchNotes; typo?: string | undefined }> {
-  const { q } = asked;
-  const filter = readLetterFilter(await withQueueNames(asked, reader), reader.kinds);
-  const { scope } = reader.access;
-  const where = readConditions(asked.where);
-  const selection = filter && { scope, filter, messageIds: page?.only === undefined ? undefined : [page.only] };
-  if (!selection || (q === undefined && where.length === 0)) return { selection, notes: {} };
-  if (where.length > 0 && !readsData)
-    throw new ApiError(401, 'NOT_LOGGED_IN', 'A filter by fields reads the bodies of letters. Log in as a viewer.');
+  const { selection, search } = await readFilterAndSearch(asked, reader, page);
+  if (!search) return { selection, notes: {} };
+  const { q, where, scan, maxMatches } = search;
+  const { scope, filter } = selection;
   const unknown = where.length > 0 && !page?.after ? await findUnknownFields(where, { scope, filter }, reader) : [];
-  const search = { kinds: reader.kinds, wanted: q === undefined ? undefined : wantedOf(q), where, readsData };
-  const by = where.length > 0 ? 'where' : 'q';
-  const limit = { time: SEARCH_TIME[by], message: `There are too many letters to search. ${ADVICE}` };
-  const { matches, unread } = await withinTime(limit, reader.signal, (signal) =>
-    collect(searchSelection({ ...reader, signal }, selection, search, page), MAX_MATCHES[by], page),
-  );
+  const { matches, unread } = await scan((hits) => collect(hits, maxMatches, page));
   const hint = unknown.map((one) => one.hint).join(' ');
   return {
     selection: { ...selection, search: { q, where, matches } },
     notes: { ...(unread > 0 && { unread }), ...(hint !== '' && { hint }) },
     typo: unknown.find(({ seemsMisspelled }) => seemsMisspelled && matches.length > 0)?.hint,
   };
+}
+
+/** Counts the retrying letters that match a filter. It keeps no IDs, so `MAX_MATCHES` does not apply. */
+export async function countRetrying(asked: LetterFilter, reader: Reader): Promise<number> {
+  const { selection, search } = await readFilterAndSearch({ ...asked, state: 'retrying' }, reader);
+  if (!selection) return 0;
+  if (!search) return (await onDestination(() => countSelectedStates(reader.pool, selection))).retrying;
+  return search.scan(async (hits) => {
+    let matches = 0;
+    for await (const { isUnread } of hits) if (!isUnread) matches += 1;
+    return matches;
+  });
 }
 
 function readTime(name: string, text: string): string {

@@ -5,7 +5,6 @@ import { TAKES } from '../../../db/destination/dead-letters/operations.ts';
 import { countLeftOut, findPreview } from '../../../db/destination/dead-letters/previews.ts';
 import type { Scope } from '../../../db/destination/dead-letters/scope.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
-import { countSelectedStates } from '../../../db/destination/dead-letters/states.ts';
 import { statesTakenBy, takesRetrying } from '../../../db/destination/dead-letters/taken.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { type Kinds, namesOfForeign } from '../../../messages/message-kind.ts';
@@ -15,8 +14,8 @@ import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { onDestination } from '../requests.ts';
 import { Uuid } from '../schemas.ts';
 import {
+  countRetrying,
   LetterFilter,
-  MAX_MATCHES,
   type Reader,
   readLetterFilter,
   type SearchNotes,
@@ -125,17 +124,6 @@ async function readFilter(
     leftOut: { ...notes, ...(retrying > 0 && { retrying_left_out: retrying }) },
     typo,
   };
-}
-
-async function countRetrying(asked: LetterFilter, reader: Reader): Promise<number> {
-  try {
-    const { selection } = await selectLetters({ ...asked, state: 'retrying' }, reader);
-    return selection ? (await onDestination(() => countSelectedStates(reader.pool, selection))).retrying : 0;
-  } catch (error) {
-    // This count is only a note, so it must not stop a command that takes fewer letters.
-    if (error instanceof ApiError && error.code === 'TOO_MANY_MATCHES') return MAX_MATCHES.q;
-    throw error;
-  }
 }
 
 /** Explains why a command has found no letters. */
