@@ -46,7 +46,7 @@ function rulesOfData(old: JsonNode | undefined, now: JsonNode | undefined): Rule
   if (old) throw new BodyError('its line lacks the field data');
   if (now)
     throw new BodyError(
-      'its export has no field data, because its body is compressed or not JSON. Use rules, or change received.bytes',
+      'its export has no field data, because its body is not JSON or too large. Change received.bytes',
     );
   return [];
 }

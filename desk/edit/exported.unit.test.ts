@@ -1,7 +1,9 @@
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { brotliCompressSync, brotliDecompressSync, deflateSync, gunzipSync, gzipSync, inflateSync } from 'node:zlib';
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { deadLettersOf } from '../../index.ts';
+import { MAX_BODY_BYTES } from '../../messages/body.ts';
+import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
 import { documentOf, writeDocument } from '../fields/document.ts';
 import { type LetterParts, letterWith } from '../store/letters.fixture.ts';
 import { correctLetter } from './correct.ts';
@@ -96,6 +98,52 @@ test('changes of the headers count', () => {
   const parts = { headers: { a: 1, b: 'x', c: true, d: '2' } };
   const headers = { z: 1, b: '5', d: 2, e: '7' };
   expect(reimported(parts, received({ headers }))?.headers).toEqual(headers);
+});
+
+describe('a compressed body', () => {
+  const text = (currency: string) => `{ "id": ${A},\n "pin": "p-one", "currency" : "${currency}", "price": 1.50 }`;
+  const toFrancs: Change = (line) => Object.assign(line.data as object, { currency: 'CHF' });
+  const withLength = (bytes: number) => ({ body: gzipSync(`{"currency":"SFR","note":"${'x'.repeat(bytes)}"}`) });
+
+  test.each([
+    ['gzip', gzipSync, gunzipSync],
+    ['deflate', deflateSync, inflateSync],
+    ['br', brotliCompressSync, brotliDecompressSync],
+  ])('in %s is corrected through its data, and keeps its other bytes', (contentEncoding, pack, unpack) => {
+    const letter = reimported({ body: pack(text('SFR')), properties: { contentEncoding } }, toFrancs);
+    expect(unpack(letter?.body ?? '').toString()).toBe(text('CHF'));
+  });
+
+  test('has no changes if its export was only reformatted', () => {
+    expect(reimported({ body: gzipSync(text('SFR')) }, () => undefined)).toBeUndefined();
+  });
+
+  test.each<[string, object, string[]?]>([
+    ['a hidden value', {}, ['pin']],
+    ['a credential', { token: 'tok-4f9a8b7c6d' }],
+  ])('keeps %s, which its data does not show', (_, headers, hide) => {
+    const withSecret = (currency: string) => text(currency).replace('p-one', 'tok-4f9a8b7c6d');
+    const change: Change = (line) => {
+      expect(line.data).toMatchObject({ pin: '[hidden]' });
+      toFrancs(line);
+    };
+    const letter = reimported({ body: gzipSync(withSecret('SFR')), headers: { ...headers } }, change, hide);
+    expect(gunzipSync(letter?.body ?? '').toString()).toBe(withSecret('CHF'));
+  });
+
+  test('is refused if its content is too large to edit', () => {
+    expect(() => reimported(withLength(MAX_BODY_BYTES), toFrancs)).toThrow(`more than ${MAX_BODY_BYTES} bytes`);
+  });
+
+  test('has no data if its content is too large to unpack', () => {
+    expect(() => reimported(withLength(MAX_UNPACKED_BYTES), data('{}'))).toThrow('its export has no field data');
+  });
+});
+
+test('a body in another character set is corrected through its data', () => {
+  const properties = { contentType: 'application/json; charset=ISO-8859-1' };
+  const letter = reimported({ body: Buffer.from('{"a": "ü", "n": 1}', 'latin1'), properties }, data('{"a":"ü","n":2}'));
+  expect(letter?.body.toString('latin1')).toBe('{"a": "ü", "n": 2}');
 });
 
 test('changed bytes replace the body, in its compression', () => {

@@ -2,10 +2,12 @@
 import { isUtf8 } from 'node:buffer';
 import { jsonTextOf } from '../../messages/fields/view.ts';
 import { inheritLongNumbers } from '../../messages/json.ts';
+import { messageOfLetter } from '../frameworks/message.ts';
 import type { StoredLetter } from '../letter.ts';
 import { bodyOf, plainJsonOf, plainJsonTextOf } from './body.ts';
 import { type LetterValues, maskOfCredentials, withoutCredentials, withoutHiddenFields } from './hide.ts';
 import { hasLetterCredentials, receivedOfLetter, type Showing, valuesOfLetter } from './mask.ts';
+import { readBytes } from './read-bytes.ts';
 
 /** No part has a hidden value or a credential. */
 export interface LetterDocument {
@@ -18,8 +20,14 @@ export interface LetterDocument {
   rawProperties?: Buffer;
 }
 
-const dataIn = (values: LetterValues): string | undefined =>
-  values.data === undefined ? undefined : jsonTextOf(inheritLongNumbers({ data: values.data }, values));
+const dataIn = (values: { data: unknown } | undefined): string | undefined =>
+  values?.data === undefined ? undefined : jsonTextOf(inheritLongNumbers({ data: values.data }, values));
+
+/** Returns the fields of a body that is not plain JSON, such as a compressed one. */
+function unpackedJsonOf(letter: StoredLetter): { data: unknown } | undefined {
+  const body = readBytes(messageOfLetter(letter));
+  return body.format === 'json' ? body.json : undefined;
+}
 
 /** `source` is the one in the letter's row of `messages`. */
 export function documentOf({ hide, sendsBack }: Showing, letter: StoredLetter, source: string): LetterDocument {
@@ -32,9 +40,11 @@ export function documentOf({ hide, sendsBack }: Showing, letter: StoredLetter, s
     return { envelope: envelopeWith(dataIn(shown)), received: shown.received };
   }
   const received = receivedOfLetter(letter);
-  if (!hasLetterCredentials(letter))
-    return { envelope: envelopeWith(plainJsonTextOf(letter)), received, original: body, rawProperties };
-  const json = plainJsonOf(letter);
+  if (!hasLetterCredentials(letter)) {
+    const data = plainJsonTextOf(letter) ?? dataIn(unpackedJsonOf(letter));
+    return { envelope: envelopeWith(data), received, original: body, rawProperties };
+  }
+  const json = plainJsonOf(letter) ?? unpackedJsonOf(letter);
   const shown = withoutCredentials(inheritLongNumbers({ data: json?.data, received }, json));
   const original = isUtf8(body) ? Buffer.from(maskOfCredentials(received)(body.toString())) : body;
   return { envelope: envelopeWith(dataIn(shown)), received: shown.received, original };

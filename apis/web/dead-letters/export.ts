@@ -59,9 +59,10 @@ export function registerExport(app: HttpServer, services: LetterServices): void 
     if (selection === undefined) return { dead_letters: [], next: null };
     const found = await onDestination(() => readDeadLetters(pool, selection, range));
     const ids = found.map(({ messageId }) => messageId);
-    const bodies = await onDestination(() => readLetterBodies(pool, ids, { each: MAX_SHOWN_BYTES, all: PAGE.bytes }));
-    const foreign = found.slice(0, bodies.length).filter(({ queue }) => queue !== undefined);
-    const documents = await onDestination(() => readSmallDocuments(pool, kinds, foreign));
+    const read = await onDestination(() => readLetterBodies(pool, ids, { each: MAX_SHOWN_BYTES, all: PAGE.bytes }));
+    const foreign = found.slice(0, read.length).filter(({ queue }) => queue !== undefined);
+    const { documents, stoppedAt } = await onDestination(() => readSmallDocuments(pool, kinds, foreign, PAGE.bytes));
+    const bodies = stoppedAt === undefined ? read : read.slice(0, ids.indexOf(stoppedAt));
     const letters = bodies.flatMap(({ body, ...stored }, index): ExportedLetter[] => {
       const letter = found[index];
       if (!letter) return [];

@@ -1,3 +1,4 @@
+import { gzipSync } from 'node:zlib';
 import type { Static } from 'typebox';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { MAX_SHOWN_BYTES } from '../../../db/destination/dead-letters/dead-letters.ts';
@@ -45,7 +46,7 @@ async function setUp(
   const get = (part = '') => app.inject(`/v0/dead-letters/${id}${part}`);
   const exported = async () =>
     (await app.inject(`/v0/dead-letters/export?message_id=${id}`)).json<ExportPage>().dead_letters[0];
-  return { id, get, exported, size: Buffer.byteLength(body) + rawProperties.length };
+  return { app, id, get, exported, size: Buffer.byteLength(body) + rawProperties.length };
 }
 
 test('the document of a letter has its data as it was written, and its bytes in Base64', async () => {
@@ -64,6 +65,17 @@ test('an export leaves out a large letter, which can still be downloaded', async
   const { get, exported, size } = await setUp(body);
   expect(await exported()).toMatchObject({ body: null, body_bytes: size });
   expect((await get('/original')).rawPayload.equals(body)).toBe(true);
+});
+
+test('an export splits compressed letters into pages by their unpacked size', async () => {
+  const { app } = await setUp(BODY);
+  const body = gzipSync(JSON.stringify({ text: 'x'.repeat(900_000) }));
+  for (let n = 0; n < 7; n += 1) await insertLetter(pool, kind, { body, error: 'packed' });
+  const read = async (query: object) =>
+    (await app.inject({ url: '/v0/dead-letters/export', query: { q: 'packed', ...query } })).json<ExportPage>();
+  const first = await read({});
+  const pages = [first, await read({ after: first.next })];
+  expect(pages.map((page) => page.dead_letters.filter((letter) => letter.body).length)).toEqual([5, 2]);
 });
 
 test('the details of a large letter have the start of its data and of its bytes', async () => {

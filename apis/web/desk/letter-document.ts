@@ -33,19 +33,30 @@ export function shownDocument({ envelope, received, original }: LetterDocument):
   };
 }
 
-/** Resolves with the documents of these letters by message ID. Leaves out those with more than `MAX_SHOWN_BYTES`. */
-export async function readSmallDocuments(pool: Pool, kinds: Kinds, rows: readonly Row[]): Promise<Map<string, Buffer>> {
+/**
+ * Resolves with the documents of these letters by message ID. Leaves out those with more than `MAX_SHOWN_BYTES`. A compressed body can have
+ * a far larger document, so we stop once the documents total `maxBytes`. `stoppedAt` is then the ID of the first letter that we have not read.
+ */
+export async function readSmallDocuments(
+  pool: Pool,
+  kinds: Kinds,
+  rows: readonly Row[],
+  maxBytes: number,
+): Promise<{ documents: Map<string, Buffer>; stoppedAt?: string }> {
   const rowsById = new Map(rows.map((row) => [row.messageId, row]));
   const documents = new Map<string, Buffer>();
   const pace = createPacer();
+  let bytes = 0;
   for await (const batch of readLetters(pool, [...rowsById.keys()], MAX_SHOWN_BYTES))
     for (const letter of batch) {
+      if (bytes >= maxBytes) return { documents, stoppedAt: letter.messageId };
       await pace();
       const { kind = '', source = '' } = rowsById.get(letter.messageId) ?? {};
       const document = writeDocument(documentOf(showingOf(kinds, kind), letter, source));
       if (document.length <= MAX_SHOWN_BYTES) documents.set(letter.messageId, document);
+      bytes += document.length;
     }
-  return documents;
+  return { documents };
 }
 
 /** Shows all that an edit can change: the chosen queue, the headers and the body. */
