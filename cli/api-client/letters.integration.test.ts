@@ -16,7 +16,7 @@ import { eventually } from '../../test/harness/eventually.ts';
 import { installedBroker } from '../../test/harness/vhosts.ts';
 import { changeLetters } from './changes.ts';
 import { exportLetters, listCauses, listLetters, showLetter } from './letters.ts';
-import { changeOperation, listOperations } from './operations.ts';
+import { changeOperation, listOperations, showOperation } from './operations.ts';
 import { runAction } from './terminal.fixture.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -160,6 +160,16 @@ describe('letters that come back without another death', () => {
     );
     const { text } = await run((terminal) => listOperations(terminal, { limit: 1 }));
     expect(text).toContain('1 dead again, 2 not sent, 1 of unknown fate');
+  });
+
+  test('an operation says how many of its letters a crash may have sent twice', async () => {
+    const { desk, run, operation, ids } = await redriveFour();
+    const id = await operation();
+    const show = async () => (await run((terminal) => showOperation(terminal, id, {}))).text;
+    await desk.query(`update operations set queues = '{billing}'`);
+    expect(await show()).not.toContain('repeats');
+    await desk.query('update letter_sends set repeats = 3 where message_id = any ($1)', [ids.slice(1, 3)]);
+    expect(await show()).toMatch(/^repeats +after a crash, the service may have received 2 letters twice$/m);
   });
 
   test('dead_again includes them, because released commands would otherwise wait for them forever', async () => {
