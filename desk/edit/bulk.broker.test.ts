@@ -303,6 +303,14 @@ describe.concurrent('an edit from a changed export', () => {
     await expect(editFrom(file)).rejects.toThrow('None of the changed letters is dead or retrying');
   });
 
+  test('corrects compressed bodies, also if their lines need several requests', async () => {
+    const text = (currency: string) => body(currency).replace('{', `{"note":"${'x'.repeat(200_000)}", `);
+    const bodies = Array.from({ length: 7 }, () => gzipSync(text('SFR')));
+    const { exported, service } = await failIn('billing.dlq', bodies, { contentEncoding: 'gzip' });
+    expect((await editFrom(changed(await exported(), toFrancs))).code).toBe(0);
+    expect(service.accepted.map(({ content }) => gunzipSync(content).toString())).toEqual(Array(7).fill(text('CHF')));
+  });
+
   test('applies to letters that have failed another retry since the export', async () => {
     const incident = await failIn('long.dlq', [body('SFR')], { headers: { tenant: 'acme' } });
     const file = changed(await incident.exported({ state: 'retrying' }), toFrancs);
