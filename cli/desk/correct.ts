@@ -1,4 +1,5 @@
 // Implements `dead-letters edit`, which takes rules, a changed export, or the new body of one letter.
+import pLimit from 'p-limit';
 import type { Upload } from '../../apis/web/desk/uploads.ts';
 import { counted } from '../../runtime/progress.ts';
 import { type ChangeOptions, changeLetters } from '../api-client/changes.ts';
@@ -54,20 +55,26 @@ async function editFrom(terminal: Terminal, file: string, ids: readonly string[]
   return unknown > 0 && code === EXIT.ok ? EXIT.wrong : code;
 }
 
+/** The desk compares the lines of one request while its database reads or stores those of another. */
+const REQUESTS_AT_ONCE = 2;
+
 async function uploadAll({ web, progress }: Terminal, requests: readonly string[][]): Promise<Upload> {
   const all = { changed: 0, unchanged: 0, unknown: 0 };
   const total = requests.reduce((sum, { length }) => sum + length, 0);
-  let upload: string | undefined;
   let sent = 0;
-  for (const lines of requests) {
+  async function send(lines: readonly string[], upload?: string): Promise<string> {
     const answer = await web.post<Upload>('/v0/dead-letters/uploads', { upload, lines });
-    upload = answer.upload;
     all.changed += answer.changed;
     all.unchanged += answer.unchanged;
     all.unknown += answer.unknown;
     sent += lines.length;
     progress.show(`compared ${number(sent)} of ${number(total)} letters`, sent / total);
+    return answer.upload;
   }
+  const [first = [], ...others] = requests;
+  const upload = await send(first);
+  const inTurn = pLimit(REQUESTS_AT_ONCE);
+  await inTurn.map(others, (lines) => send(lines, upload)).finally(() => inTurn.clearQueue());
   progress.clear();
-  return { ...all, upload: upload ?? '' };
+  return { ...all, upload };
 }

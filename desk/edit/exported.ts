@@ -1,7 +1,7 @@
 // Turns a line of an export that someone has changed into the rules for its letter.
 import { BodyError, DEEPEST_NESTING, isBodyError, isDeeperThan } from '../../messages/body.ts';
 import type { AnyKind } from '../../messages/message-kind.ts';
-import { documentOf, writeDocument } from '../fields/document.ts';
+import { documentOf, writeReceived } from '../fields/document.ts';
 import { fromBase64 } from '../frameworks/values.ts';
 import type { StoredLetter } from '../letter.ts';
 import { openStoredBody } from './body.ts';
@@ -16,10 +16,14 @@ import {
   renamesIn,
   rulesBetween,
 } from './json-diff.ts';
-import { isContainer, type JsonNode, stringIn, typeOfNode, valueIn } from './json-tree.ts';
-import { isJsonText, type Rule } from './rules.ts';
+import { isContainer, type JsonNode, membersOf, stringIn, typeOfNode, valueIn } from './json-tree.ts';
+import type { Rule } from './rules.ts';
 
 const isObject = (node: JsonNode | undefined): node is JsonNode => node !== undefined && typeOfNode(node) === 'object';
+
+/** Each level takes two brackets, so a short value does not have to be parsed. */
+const isTooDeep = ({ text }: JsonNode): boolean =>
+  text.length > 2 * DEEPEST_NESTING && isDeeperThan(JSON.parse(text), DEEPEST_NESTING);
 
 /** Throws unless both are objects that only differ in the `editable` fields. */
 function requireSame(old: JsonNode, now: JsonNode, editable: readonly string[], prefix = ''): void {
@@ -104,14 +108,16 @@ interface Row {
 
 function rulesOf(kind: AnyKind, letter: StoredLetter, bodyText: string, { source, hasDiedSince }: Row): Rule[] {
   const now = { text: bodyText.trim() };
-  if (!isJsonText(bodyText) || !isObject(now)) throw new BodyError('the field body of its line is not a JSON object');
-  if (isDeeperThan(JSON.parse(bodyText), DEEPEST_NESTING + 1)) throw new BodyError('its line is nested too deeply');
-  const old = { text: writeDocument(documentOf(kind, letter, source)).toString() };
-  const [was = { text: '{}' }, is] = [valueIn(old, 'received'), valueIn(now, 'received')];
+  if (!isObject(now)) throw new BodyError('the field body of its line is not a JSON object');
+  if (membersOf(now).some(({ value }) => isTooDeep(value))) throw new BodyError('its line is nested too deeply');
+  const document = documentOf(kind, letter, source);
+  const old = { text: document.envelope };
+  const [was, is] = [{ text: writeReceived(document) }, valueIn(now, 'received')];
   if (!isObject(is)) throw new BodyError('its line lacks the field received');
   requireSame(old, now, ['data', 'received']);
-  if (!hasDiedSince) requireSame(was, is, ['headers', 'bytes'], 'received.');
   const ofData = rulesOfData(valueIn(old, 'data'), valueIn(now, 'data'));
+  if (was.text === is.text) return ofData;
+  if (!hasDiedSince) requireSame(was, is, ['headers', 'bytes'], 'received.');
   const ofBytes = rulesOfBytes(letter, valueIn(was, 'bytes'), valueIn(is, 'bytes'));
   if (ofData.length > 0 && ofBytes.length > 0)
     throw new BodyError('both data and received.bytes differ from the letter. Export it again, and change only one');
@@ -120,8 +126,8 @@ function rulesOf(kind: AnyKind, letter: StoredLetter, bodyText: string, { source
 }
 
 /**
- * Compares `bodyText`, the field `body` of an exported line, with the export that the letter would have now. Returns no rules if nothing
- * has changed. A refusal fits after "it was not corrected, because".
+ * Compares `bodyText`, the field `body` of an exported line, with the export that the letter would have now. It must be valid JSON. Returns
+ * no rules if nothing has changed. A refusal fits after "it was not corrected, because".
  */
 export function rulesFromExport(
   kind: AnyKind,

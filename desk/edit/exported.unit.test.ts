@@ -156,6 +156,7 @@ test.each<[Change, string]>([
   [(line) => (line.origin = {}), 'origin differs'],
   [(line) => delete line.data, 'lacks the field data'],
   [data('[]'), 'another type'],
+  [data(`{"a":${'['.repeat(500)}${']'.repeat(500)}}`), 'nested too deeply'],
   [received({ bytes: '?' }), 'in Base64'],
   [received({ bytes: btoa('{"a":secret') }), 'its body was JSON, and the new one is not'],
   [(line) => [data('{"a":2}')(line), received({ bytes: btoa('{"a":3}') })(line)], 'both data and received.bytes'],

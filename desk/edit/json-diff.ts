@@ -13,6 +13,7 @@ const digitsOf = (number: string): string => number.replace(/e.*|\D/gi, '').repl
 /** Whether a program that reads numbers as doubles could have written this one. */
 function isPrintedDouble(text: string): boolean {
   const number = Number(text);
+  if (String(number) === text) return true;
   return [String(number), number.toPrecision(17)].some((printed) => digitsOf(printed) === digitsOf(text));
 }
 
@@ -20,17 +21,20 @@ const NUMBERS = /\d+(\.\d+)?(e\+?\d+)?/gi;
 
 /** Returns the first rule whose value has a long number of the old text in rounded form, as when jq has turned it into a string. */
 export function findRounded(old: JsonNode, rules: readonly FieldRule[]): FieldRule | undefined {
+  const sets = rules.filter((rule) => rule.action === 'set');
+  if (sets.length === 0) return undefined;
   const written = new Set(old.text.match(NUMBERS));
   const doubles = new Set([...written].filter((number) => !isPrintedDouble(number)).map(Number));
   const isRounded = (number: string) => doubles.has(Number(number)) && isPrintedDouble(number) && !written.has(number);
-  return doubles.size > 0
-    ? rules.find((rule) => rule.action === 'set' && rule.value.match(NUMBERS)?.some(isRounded))
-    : undefined;
+  return doubles.size > 0 ? sets.find(({ value }) => value.match(NUMBERS)?.some(isRounded)) : undefined;
 }
 
 /** Of duplicate keys, the last one counts, as in jq. */
-export const fieldsIn = (node: JsonNode): Map<string, JsonNode> =>
-  new Map(membersOf(node).map(({ name, value }) => [name, value]));
+export function fieldsIn(node: JsonNode): Map<string, JsonNode> {
+  const fields = new Map<string, JsonNode>();
+  for (const { name, value } of membersOf(node)) fields.set(name, value);
+  return fields;
+}
 
 const itemsIn = (node: JsonNode): JsonNode[] => membersOf(node).map(({ value }) => value);
 
@@ -186,9 +190,11 @@ export function rulesBetween(before: JsonNode, after: JsonNode): FieldRule[] {
   }
 
   function compare(old: JsonNode, now: JsonNode, at: Path): FieldRule[] {
+    if (old.text === now.text) return [];
+    const type = typeOfNode(old) === typeOfNode(now) ? typeOfNode(old) : undefined;
+    if (type === 'object') return inObject(old, now, at);
     if (isSame(old, now)) return [];
-    if (!isContainer(old) || typeOfNode(old) !== typeOfNode(now)) return [set(now, at)];
-    return typeOfNode(old) === 'array' ? inArray(old, now, at) : inObject(old, now, at);
+    return type === 'array' ? inArray(old, now, at) : [set(now, at)];
   }
 
   return compare(before, after, []);

@@ -50,8 +50,11 @@ export function documentOf({ hide, sendsBack }: Showing, letter: StoredLetter, s
   return { envelope: envelopeWith(dataIn(shown)), received: shown.received, original };
 }
 
-/** Writes the whole document. It has the original body in `received.bytes`, as Base64. */
-export function writeDocument({ envelope, received, original, rawProperties }: LetterDocument): Buffer {
+/** Writes the field `received`. It has the original body in `bytes`, as Base64. */
+export function writeReceived({ received, original, rawProperties }: LetterDocument): string {
   const encoded = { rawProperties: rawProperties?.toString('base64'), bytes: original?.toString('base64') };
-  return Buffer.from(`${envelope.slice(0, -1)},"received":${JSON.stringify({ ...received, ...encoded })}}`);
+  return JSON.stringify(Object.assign({}, received, encoded));
 }
+
+export const writeDocument = (document: LetterDocument): Buffer =>
+  Buffer.from(`${document.envelope.slice(0, -1)},"received":${writeReceived(document)}}`);
