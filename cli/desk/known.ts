@@ -80,7 +80,7 @@ export async function addKnown(terminal: Terminal, options: AddOptions): Promise
     `${added.renewed ? 'Renewed' : 'Added'} known cause ${shortId(added.id)}, until ${moment(added.ends_at)}.`,
     coverageOf(added),
     OUTLOOK[added.effect],
-    `It escalates above ${added.unless_over.join(' or ')}. Its rate so far is ${added.usual_per_hour}/h.`,
+    `It escalates above ${added.unless_over.join(' or ')}, counted from now. Its usual rate is ${added.usual_per_hour}/h.`,
     `To remove it: ${terminal.command(`known remove ${shortId(added.id)}`)}`,
   ]);
   for (const hint of added.hints) terminal.note(hint);

@@ -31,7 +31,7 @@ export interface KnownCause extends KnownSelection {
   operation: string;
   addedAt: Date;
   endsAt: Date;
-  /** Its letters per hour before it was added. */
+  /** Its letters per hour before it was first added. */
   usualRate: number;
   limits: readonly Rate[];
   escalatedAt: Date | null;

@@ -17,8 +17,8 @@ import {
 import { markLetters } from '../store/known-letters.ts';
 import type { Ownership } from '../teams/ownership.ts';
 import { enforce, hasCauseKey } from './apply.ts';
-import { coversQueue, type KnownCause, type KnownQueues, type KnownSelection } from './cause.ts';
-import { limitsAfter, type Rate } from './escalation.ts';
+import { coversQueue, identityOf, type KnownCause, type KnownQueues, type KnownSelection } from './cause.ts';
+import { limitsAfter, limitsOfRenewal, type Rate } from './escalation.ts';
 
 /** Lists the stored queues that a cause covers. */
 export const queuesCoveredBy = (cause: KnownQueues, { queues, locate }: Ownership): string[] =>
@@ -94,13 +94,18 @@ function audit(client: PoolClient, action: string, actor: string, cause: KnownCa
 
 const PLACES = 'select distinct died_in as queue from ingestion.letter_places';
 
-/** Without `limit`, the cause escalates at ten times its rate so far. */
+/** Without `limit`, the cause escalates at ten times the rate that it had when it was first added. */
 export type WantedCause = Omit<NewCause, 'usualRate' | 'limits'> & { limit: Rate | undefined };
 
-/** Adds or renews a cause, and applies it to the present letters. If this fails halfway, some letters are not muted, and it can be repeated. */
+/**
+ * Adds or renews a cause, and applies it to the present letters. If this fails halfway, some letters are not muted, and it can be repeated.
+ * `earlier` in the result is the cause with the same selection that it has replaced, which may have ended.
+ */
 export async function addKnownCause(current: CurrentFields, { limit, ...wanted }: WantedCause, ownership: Ownership) {
-  const deaths = await readPastDeaths(current, wanted, queuesCoveredBy(wanted, ownership));
-  const { usualRate, limits } = limitsAfter(deaths, Date.now());
+  const earlier = (await readKnownCauses(current.pool)).find((one) => identityOf(one) === identityOf(wanted));
+  const { usualRate, limits } = earlier
+    ? limitsOfRenewal(earlier)
+    : limitsAfter(await readPastDeaths(current, wanted, queuesCoveredBy(wanted, ownership)), Date.now());
   const cause = await inTransaction(current.pool, async (client) => {
     await lockKnownCauses(client);
     const saved = await saveKnownCause(client, { ...wanted, usualRate, limits: limit ? [limit] : limits });
@@ -111,7 +116,7 @@ export async function addKnownCause(current: CurrentFields, { limit, ...wanted }
   const places = await readInBulk<{ queue: string }>(current.pool, PLACES, []);
   const queues = queuesCoveredBy(cause, { ...ownership, queues: places.map(({ queue }) => queue) });
   await coverPresentLetters(current, cause, queues);
-  return cause;
+  return { ...cause, earlier };
 }
 
 /** Resolves with false if there is no such cause. Its dead letters count again, and its discarded ones stay discarded. */

@@ -33,17 +33,35 @@ function mostWithin(times: readonly number[], length: number): number {
   return most;
 }
 
-/**
- * Derives the default limits from the times at which a cause's letters have died, in epoch milliseconds. The rate so far is their average
- * per hour since the first, over at least an hour. The limit for a minute notices a flood early, and that for an hour a slow rise.
- */
-export function limitsAfter(deaths: readonly number[], now: number): { usualRate: number; limits: Rate[] } {
-  const times = deaths.toSorted((a, b) => a - b);
-  const hours = Math.max(1, (now - (times[0] ?? now)) / 1_000 / UNITS.h);
-  const usualRate = times.length / hours;
-  const limits = [UNITS.m, UNITS.h].map((seconds) => {
+/** `usualRate` is in letters per hour. */
+export interface Baseline {
+  usualRate: number;
+  limits: readonly Rate[];
+}
+
+/** The limit for a minute notices a flood early, and that for an hour a slow rise. The times must be sorted. */
+const defaultLimits = (usualRate: number, times: readonly number[]): Rate[] =>
+  [UNITS.m, UNITS.h].map((seconds) => {
     const tenfold = Math.ceil((ESCALATION_FACTOR * usualRate * seconds) / UNITS.h);
     return { letters: Math.max(FEW_LETTERS, tenfold, BURST_FACTOR * mostWithin(times, seconds * 1_000)), seconds };
   });
-  return { usualRate, limits };
+
+/**
+ * Derives the default limits from the times at which a cause's letters have died, in epoch milliseconds. The rate so far is their average
+ * per hour since the first, over at least an hour.
+ */
+export function limitsAfter(deaths: readonly number[], now: number): Baseline {
+  const times = deaths.toSorted((a, b) => a - b);
+  const hours = Math.max(1, (now - (times[0] ?? now)) / 1_000 / UNITS.h);
+  const usualRate = times.length / hours;
+  return { usualRate, limits: defaultLimits(usualRate, times) };
+}
+
+/**
+ * Returns the default limits of a cause that is added again. We don't measure its rate again, because a flood would then raise the limits
+ * above itself. If an operator has replaced the two default limits with their own one, we derive them from the usual rate alone.
+ */
+export function limitsOfRenewal({ usualRate, limits }: Baseline): Baseline {
+  const areDefault = limits.length > 1;
+  return { usualRate, limits: areDefault ? limits : defaultLimits(usualRate, []) };
 }

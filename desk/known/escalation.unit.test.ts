@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { limitsAfter, readRate, writeRate } from './escalation.ts';
+import { limitsAfter, limitsOfRenewal, readRate, writeRate } from './escalation.ts';
 
 const [MINUTE, HOUR] = [60_000, 3_600_000];
 const NOW = 1_000 * HOUR;
@@ -14,6 +14,16 @@ test.each([
   ['a burst of 60 letters two days ago', every(1, 60).map((time) => time - 48 * HOUR), ['120/m', '120/h']],
 ])('after %s, the default limits leave room for as many again', (_, deaths, limits) => {
   expect(limitsAfter(deaths, NOW).limits.map(writeRate)).toEqual(limits);
+});
+
+test('a renewal keeps the room for the bursts that a cause had at first', () => {
+  const first = limitsAfter(every(100, 100), NOW);
+  expect(limitsOfRenewal(first)).toEqual(first);
+});
+
+test("a renewal replaces an operator's limit with those of the usual rate", () => {
+  const { limits } = limitsOfRenewal({ usualRate: 5, limits: [{ letters: 5_000, seconds: 3_600 }] });
+  expect(limits.map(writeRate)).toEqual(['20/m', '50/h']);
 });
 
 test.each(['5/m', '20/h', '999999/d'])('the rate %s is written as it was read', (text) => {

@@ -61,7 +61,7 @@ test('known letters are a note in status, and a problem again once their cause i
   await desk.fail(queue, 2, TEST_ACCOUNT);
   const flags = ['--queue', queue, '--where', ...where, '--note', 'OPS-12', '--no-retry', '--unless-over', '20/h'];
   const text = await runCommand('known', { INGESTION_URL: desk.url, INGESTION_TOKEN: billing.token }, 'add', ...flags);
-  expect(text).toContain('It escalates above 20/h.');
+  expect(text).toContain('It escalates above 20/h, counted from now.');
   expect(text).toContain('It covers 2 present letters: 2 dead, 0 retrying.');
   expect(await desk.statesOf(await desk.fail(queue, 1, TEST_ACCOUNT))).toEqual({ dead: 1 });
   const note = 'Known causes cover 3 dead and 0 retrying letters';
@@ -122,6 +122,19 @@ test('a flood makes a cause escalate, notify and stop discarding, until it is ad
     letters: { discarded: 505 },
   });
   await untilStatus(billing, 0, 'Nothing is wrong');
+});
+
+test('the same flood escalates again, however often its cause is added again', async () => {
+  await desk.fail(queue, 5, TEST_ACCOUNT);
+  const { unless_over, usual_per_hour } = await desk.add({ queue, where });
+  await desk.fail(queue, 60, TEST_ACCOUNT);
+  const hints = [expect.stringContaining('escalates again if the flood goes on')];
+  expect(await desk.add({ queue, where })).toMatchObject({ state: 'active', unless_over, usual_per_hour, hints });
+  expect(await desk.add({ queue, where, unless_over: '1000/h' })).toMatchObject({ unless_over: ['1000/h'] });
+  await desk.pool.query('update ingestion.known_causes set ends_at = now()');
+  expect(await desk.add({ queue, where })).toMatchObject({ unless_over, usual_per_hour, hints: [] });
+  await desk.fail(queue, 60, TEST_ACCOUNT);
+  expect(await desk.list()).toMatchObject([{ state: 'escalated' }]);
 });
 
 test('a cause escalates above its own limit, to which its earlier letters do not count', async () => {

@@ -52,7 +52,7 @@ const ShownCause = named('KnownCause', {
   effect: Effect,
   added_at: Time('When it was added or renewed'),
   ends_at: Time('When it ends'),
-  usual_per_hour: Type.Number({ description: 'Its average rate before it was added.' }),
+  usual_per_hour: Type.Number({ description: 'Its average rate before it was first added.' }),
   unless_over: Type.Array(Type.String(), { description: 'It escalates above any of these rates.' }),
   escalation: Type.Optional(Type.Object({ at: Time('When it escalated'), over: Type.String() })),
   letters: Type.Object({
@@ -71,7 +71,9 @@ export type KnownList = Static<typeof KnownList>;
 export const KnownAdded = named('KnownAdded', {
   ...ShownCause.properties,
   renewed: Type.Boolean({ description: 'True if it has replaced a cause with the same selection.' }),
-  hints: Type.Array(Type.String(), { description: 'Names the fields that no letter of its queues has yet.' }),
+  hints: Type.Array(Type.String(), {
+    description: 'Names the fields that no letter has yet, and warns if it may escalate again.',
+  }),
 });
 export type KnownAdded = Static<typeof KnownAdded>;
 

@@ -91,6 +91,15 @@ async function findHints(
   return (await findUnknownFields(conditions.map(readWhere), selection, context)).map(({ hint }) => hint);
 }
 
+/** An operator who adds a cause again during its flood may expect it to stay quiet. */
+function hintsOnEscalation(earlier: KnownCause | undefined): string[] {
+  if (!earlier?.exceeded) return [];
+  return [
+    `It had escalated above ${writeRate(earlier.exceeded)}. That flood does not raise its limits, so it escalates again if the flood goes on or returns. ` +
+      'To allow more letters, add it with a higher limit, as with --unless-over.',
+  ];
+}
+
 const unknownCause = (id: string) => new ApiError(404, 'KNOWN_CAUSE_UNKNOWN', `There is no known cause ${id}.`);
 
 /** `GET` and `POST /v0/known-causes`, and `POST /v0/known-causes/:id/remove`. */
@@ -184,6 +193,7 @@ export function registerKnownCauses(
       const current = await readCurrentFields({ pool, kinds, signal: new AbortController().signal });
       const hints = await findHints(current, wanted.conditions, queues, ownership);
       const cause = await addKnownCause(current, wanted, ownership);
+      if (!wanted.limit) hints.push(...hintsOnEscalation(cause.earlier));
       const [shown] = await show([cause], true);
       return { ...(shown as ShownCause), renewed: cause.isRenewed, hints };
     });
