@@ -20,7 +20,7 @@ export interface Heard {
   data: { title: string; troubles: Record<string, unknown>[] };
 }
 
-export async function startKnownDesk({ delay = '1h' } = {}) {
+export async function startKnownDesk({ delay = '1h', every = '15m' } = {}) {
   const desk = await startTeams({ delay });
   for (const queue of Object.keys(QUEUES)) desk.verdicts[queue] = 'reject';
   const heard: Heard[] = [];
@@ -32,7 +32,7 @@ export async function startKnownDesk({ delay = '1h' } = {}) {
   });
   await once(receiver.listen(0, '127.0.0.1'), 'listening');
   const channels = ['billing', 'zebra'].map((team) =>
-    webhook(`${addressOf(receiver).url}/${team}`, { secret: SECRET, team }),
+    webhook(`${addressOf(receiver).url}/${team}`, { secret: SECRET, team, every }),
   );
   const config = { ...desk.config, notify: configureChannels(channels, desk.config.teams) };
   const notifier = await startWeb(config, { env: desk.env, logger: silent });
@@ -50,6 +50,7 @@ export async function startKnownDesk({ delay = '1h' } = {}) {
     ...desk,
     operator,
     heard,
+    notifierUrl: notifier.url,
     statesOf,
     /** Publishes messages that the service rejects, and resolves with a mark of their bodies once we have stored them. */
     async fail(queue: string, count: number, fields: object = {}): Promise<string> {

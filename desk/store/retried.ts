@@ -73,6 +73,38 @@ export async function readRetriedQueues(database: Database, window: number, grac
   return queues;
 }
 
+export interface DelayedRetries {
+  kind: string;
+  /** The broker's name for the queue. */
+  queue: string;
+  letters: number;
+  /** The letters whose retry has survived lately, within as long a time as these have to wait. */
+  survived: number;
+}
+
+/** After a shorter delay, the retries themselves soon show how the service is doing. */
+const LONG_DELAY = '90 s';
+
+const DELAYED = `
+  select q.id, q.kind, q.name as queue, d.letters, d.wait from ingestion.queues q join (
+    select s.queue, count(*)::int as letters, date_part('epoch', avg(s.due_at - m.first_seen_at)) * 1000 as wait
+      from (select message_id, queue, due_at from ingestion.letter_sends where ${IS_UNSENT} and ${OPERATION} = '${NO_OPERATION}') s
+     cross join lateral (select first_seen_at from ingestion.messages where message_id = s.message_id offset 0) m
+     where s.due_at - m.first_seen_at > interval '${LONG_DELAY}' and not ${isKnown('s.message_id')}
+     group by 1 having count(*) > $1) d on d.queue = q.id
+   order by 2, 3`;
+
+/** Lists the queues with more than `over` letters whose next retry comes long after their first death. Known letters do not count. */
+export async function readDelayedRetries(database: Database, over: number, grace: number): Promise<DelayedRetries[]> {
+  type Row = Omit<DelayedRetries, 'survived'> & Record<'id' | 'wait', number>;
+  const queues: DelayedRetries[] = [];
+  for (const { id, wait, kind, queue, letters } of await rowsOf<Row>(database, DELAYED, [over])) {
+    const { survived } = await countRetries(database, id, { window: wait, grace, skipsKnown: true });
+    queues.push({ kind, queue: decodeQueue(queue), letters, survived });
+  }
+  return queues;
+}
+
 export interface WaitingRetries {
   kind: string;
   /** The broker's name for the queue. */

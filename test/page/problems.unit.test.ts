@@ -45,7 +45,7 @@ const QUIET = {
 const controlled = (state: 'paused' | 'stopped') => ({
   retryControls: [{ queue: 'mail', state, since: new Date(EARLIER), actor: DETAIL, comment: null }],
 });
-const retried = (counts: object) => ({ retries: { queues: [{ ...QUIET, ...counts }], waiting: [] } });
+const retried = (counts: object) => ({ retries: { queues: [{ ...QUIET, ...counts }], delayed: [], waiting: [] } });
 const SHARED = { verdict: 'wait', text: 'it has another consumer', remedy: DETAIL } as const;
 
 /** `key` is that of the notification. In the state `unsure`, the problem is invisible, but may still exist. */
@@ -118,7 +118,11 @@ const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blo
     'warning',
     'retries_waiting:mail',
     {
-      retries: { queues: [], waiting: [{ kind: 'copies', queue: 'mail', waitsFor: DETAIL, since: new Date(EARLIER) }] },
+      retries: {
+        queues: [],
+        delayed: [],
+        waiting: [{ kind: 'copies', queue: 'mail', waitsFor: DETAIL, since: new Date(EARLIER) }],
+      },
     },
     { retries: undefined },
   ],
@@ -284,6 +288,28 @@ test.each([
 ])('%i failures and %i successes within a minute are %s', (retrying, succeeded, verdict) => {
   const kind = { last_minute: { succeeded, retrying, dead: 0 } };
   expect(overviewOf(factsWith({ kind })).verdict).toBe(verdict);
+});
+
+describe('500 letters that wait long for a retry', () => {
+  const delayed = (survived: number, queues: (typeof QUIET)[] = []) => ({
+    retries: { queues, delayed: [{ kind: 'mail', queue: 'mail', letters: 500, survived }], waiting: [] },
+  });
+
+  test('are a problem before any retry has failed', async () => {
+    const { code, text } = await status(delayed(40));
+    expect(text).toContain('The service of queue mail has rejected 500 messages, which wait for a retry');
+    expect(code).toBe(1);
+  });
+
+  test('are ordinary if about as many have just recovered', () => {
+    expect(overviewOf(factsWith(delayed(450))).verdict).toBe('ok');
+  });
+
+  test('stay one problem when their retries begin to fail', () => {
+    const failing = delayed(0, [{ ...QUIET, failed: 100, hasWaiting: true }]);
+    expect(overviewOf(factsWith(failing)).problems).toMatchObject([{ code: 'service_failing', count: 100 }]);
+    expect(notifiedOf({}, delayed(0), failing)).toMatchObject([{ event: 'service_failing.open' }]);
+  });
 });
 
 test('one bad message of a service causes no warning, because we do not see its successes', () => {

@@ -84,7 +84,7 @@ export function factsWith(changes: Changes = {}): Facts {
     unknownFates: [],
     known: { letters: [], escalated: [] },
     losses: [],
-    retries: { queues: [], waiting: [] },
+    retries: { queues: [], delayed: [], waiting: [] },
     failures: [],
     standstills: [],
     sourceErrors: new Map(),

@@ -1,5 +1,7 @@
 import { countStates } from '../../../db/destination/by-kind.ts';
 import {
+  type DelayedRetries,
+  readDelayedRetries,
   readRetriedQueues,
   readWaitingRetries,
   type RetriedQueue,
@@ -39,6 +41,7 @@ export async function withErrors(
 
 export interface RetryFacts {
   queues: readonly RetriedQueue[];
+  delayed: readonly DelayedRetries[];
   waiting: readonly WaitingRetries[];
 }
 
@@ -46,13 +49,17 @@ export interface RetryFacts {
 const WINDOW = 60_000;
 const GRACE = 5_000;
 
-export const readRetryFacts = async (pool: Pool, kinds: Kinds): Promise<RetryFacts> => ({
-  queues: (await readRetriedQueues(pool, WINDOW, GRACE)).map((one) => ({
-    ...one,
-    queue: shownName(one.queue, kinds.get(one.kind)),
-  })),
-  waiting: (await readWaitingRetries(pool)).map((one) => ({
-    ...one,
-    queue: shownName(one.queue, kinds.get(one.kind)),
-  })),
-});
+/** Up to this many letters may wait for a retry in any queue. The alert `QueueRetriesHigh` has the same threshold. */
+const FEW_DELAYED = 100;
+
+export async function readRetryFacts(pool: Pool, kinds: Kinds): Promise<RetryFacts> {
+  const withShownName = <Row extends { kind: string; queue: string }>(row: Row): Row => ({
+    ...row,
+    queue: shownName(row.queue, kinds.get(row.kind)),
+  });
+  return {
+    queues: (await readRetriedQueues(pool, WINDOW, GRACE)).map(withShownName),
+    delayed: (await readDelayedRetries(pool, FEW_DELAYED, GRACE)).map(withShownName),
+    waiting: (await readWaitingRetries(pool)).map(withShownName),
+  };
+}

@@ -243,11 +243,12 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   },
   service_failing: {
     topic: RABBITMQ,
-    meaning: 'A service rejects most of its [retries](../rabbitmq/retries.md). They slow down until it has recovered.',
+    meaning:
+      'A service rejects most of its [retries](../rabbitmq/retries.md), which then slow down. Or over 100 letters wait more than 90 seconds for a retry, and fewer than a third as many have recovered in as long a time.',
     action: 'Run `dead-letters explain --queue NAME`. The retries catch up automatically.',
     fields: [
       '`queue`',
-      '`count`, `common_fields`, and the most frequent error in `detail`. `quotes` adds `common_where`',
+      '`count`, `awaits_retry` (true if it counts waiting letters instead of rejected retries), `common_fields`, and the most frequent error in `detail`. `quotes` adds `common_where`',
     ],
   },
   retries_waiting: {

@@ -94,8 +94,8 @@ export const overviewTexts = {
   ],
   'problem.redrive_waiting': ['A redrive is waiting:', 'Um reenvio está aguardando:'],
   'problem.service_failing': [
-    'The service of queue {name} rejects its retries.',
-    'O serviço da fila {name} rejeita as novas tentativas.',
+    'The service of queue {name} has rejected many messages.',
+    'O serviço da fila {name} rejeitou muitas mensagens.',
   ],
   'problem.retries_waiting': ['Retries are waiting for', 'Novas tentativas aguardam'],
   'problem.retries_endless': [
