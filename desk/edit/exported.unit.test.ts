@@ -36,6 +36,7 @@ const received = (fields: object) => (line: Line) => Object.assign(line.received
 const bodyAfter = (body: string, json: string, hide?: string[]) =>
   reimported({ body }, data(json), hide)?.body.toString();
 const [A, B, OTHER] = ['820982911946154508', '820982911946154509', '920982911946154508'];
+const LARGEST = String(Number.MAX_VALUE);
 
 test('an export that was only reformatted has no changes', () => {
   const parts = { body: `{"b": ${A}, "a": [1.50, "\\u00e9"], "k": 1, "k": 2}`, headers: { a: 1 } };
@@ -47,6 +48,8 @@ test.each([
   [`{"id": ${A}, "b": ${B}}`, `{"b":${B},"key":${A}}`, `{"key": ${A}, "b": ${B}}`],
   [`{"id":${A},"o":{}}`, `{"o":{"ids":[${A}]}}`, `{"o":{"ids":[${A}]}}`],
   ['[{"a":1.0}, {"a":2.0,"b.c":1}]', '[{"a":1},{"a":2,"b.c":"x"}]', '[{"a":1.0}, {"a":2.0,"b.c":"x"}]'],
+  ['{"x":1e400,"y":-1e400,"n":1}', `{"x":${LARGEST},"y":-${LARGEST},"n":2}`, '{"x":1e400,"y":-1e400,"n":2}'],
+  ['{"x":1e400,"o":{}}', `{"o":{"y":[${LARGEST}]}}`, '{"o":{"y":[1e400]}}'],
   ['[1.0, 2.0, 3.0]', '[1,3]', '[1.0, 3.0]'],
   ['[1.0, 2.0]', '[1,2,3]', '[1.0, 2.0, 3]'],
   [

@@ -10,6 +10,9 @@ const MAX_COMPARISONS = 250_000;
 
 const digitsOf = (number: string): string => number.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '');
 
+/** Reads a number as jq does, which turns one that is too large into the largest double. */
+const doubleOf = (number: string): number => Math.max(-Number.MAX_VALUE, Math.min(Number(number), Number.MAX_VALUE));
+
 /** Whether a program that reads numbers as doubles could have written this one. */
 function isPrintedDouble(text: string): boolean {
   const number = Number(text);
@@ -24,7 +27,7 @@ export function findRounded(old: JsonNode, rules: readonly FieldRule[]): FieldRu
   const sets = rules.filter((rule) => rule.action === 'set');
   if (sets.length === 0) return undefined;
   const written = new Set(old.text.match(NUMBERS));
-  const doubles = new Set([...written].filter((number) => !isPrintedDouble(number)).map(Number));
+  const doubles = new Set([...written].filter((number) => !isPrintedDouble(number)).map(doubleOf));
   const isRounded = (number: string) => doubles.has(Number(number)) && isPrintedDouble(number) && !written.has(number);
   return doubles.size > 0 ? sets.find(({ value }) => value.match(NUMBERS)?.some(isRounded)) : undefined;
 }
@@ -46,7 +49,8 @@ export function isSame(old: JsonNode | undefined, now: JsonNode | undefined): bo
   if (type === 'string') return [stringIn(old.text), stringIn(old.text).toWellFormed()].includes(stringIn(now.text));
   if (type === 'number')
     return (
-      Number(old.text) === Number(now.text) && (isPrintedDouble(now.text) || digitsOf(old.text) === digitsOf(now.text))
+      doubleOf(old.text) === doubleOf(now.text) &&
+      (isPrintedDouble(now.text) || digitsOf(old.text) === digitsOf(now.text))
     );
   if (type === 'array') {
     const [olds, nows] = [itemsIn(old), itemsIn(now)];
@@ -112,7 +116,7 @@ export function rulesBetween(before: JsonNode, after: JsonNode): FieldRule[] {
     if (!spellings) {
       spellings = new Map();
       for (const old of numbersIn(before))
-        spellings.set(Number(old), (spellings.get(Number(old)) ?? new Set<string>()).add(old));
+        spellings.set(doubleOf(old), (spellings.get(doubleOf(old)) ?? new Set<string>()).add(old));
     }
     const olds = [...(spellings.get(Number(text)) ?? [])];
     if (!isPrintedDouble(text) || olds.every(isPrintedDouble)) return text;
