@@ -134,7 +134,7 @@ test('the same flood escalates again, however often its cause is added again', a
   await desk.pool.query('update ingestion.known_causes set ends_at = now()');
   expect(await desk.add({ queue, where })).toMatchObject({ unless_over, usual_per_hour, hints: [] });
   await desk.fail(queue, 60, TEST_ACCOUNT);
-  expect(await desk.list()).toMatchObject([{ state: 'escalated' }]);
+  expect(await desk.list()).toMatchObject([{ state: 'escalated', letters: { new: 60, last_hour: 120 } }]);
 });
 
 test('a cause escalates above its own limit, to which its earlier letters do not count', async () => {

@@ -90,7 +90,7 @@ export async function escalateIfOver(client: PoolClient, id: string, limits: rea
 }
 
 export interface CauseLetters extends Record<'dead' | 'retrying' | 'discarded', number> {
-  /** The letters that we have read since the cause was added, and of those the ones in the last hour. */
+  /** The letters that we have read since the cause was added or renewed, and those of the last hour, also before a renewal. */
   added: number;
   lastHour: number;
   /** Where its letters have died, and their kinds. */
@@ -104,7 +104,7 @@ export async function countLettersOfCauses(database: Database, ids: readonly str
     select c.id, count(*) filter (where m.state = 'dead')::int as dead, count(*) filter (where m.state = 'discarded')::int as discarded,
            count(*) filter (where m.state = 'waiting' and m.operation is null)::int as retrying,
            count(*) filter (where k.read_at > c.added_at)::int as added,
-           count(*) filter (where k.read_at > greatest(c.added_at, now() - interval '1 hour'))::int as "lastHour",
+           count(*) filter (where k.read_at > now() - interval '1 hour')::int as "lastHour",
            array_agg(distinct m.died_in) as queues, array_agg(distinct m.kind) as kinds
       from ingestion.known_causes c join ingestion.known_letters k on k.cause = c.id join ingestion.messages m using (message_id)
      where c.id = any ($1::uuid[]) and m.died_in is not null group by c.id`;

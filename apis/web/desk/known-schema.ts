@@ -60,7 +60,7 @@ const ShownCause = named('KnownCause', {
     retrying: Type.Integer(),
     discarded: Type.Integer(),
     new: Type.Integer({ description: 'The letters that have come since it was added, in any state.' }),
-    last_hour: Type.Integer({ description: 'Those of them that have come in the last hour.' }),
+    last_hour: Type.Integer({ description: 'The letters that have come in the last hour, also before a renewal.' }),
   }),
 });
 export type ShownCause = Static<typeof ShownCause>;
