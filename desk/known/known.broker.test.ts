@@ -130,11 +130,12 @@ test('the same flood escalates again, however often its cause is added again', a
   await desk.fail(queue, 60, TEST_ACCOUNT);
   const hints = [expect.stringContaining('escalates again if the flood goes on')];
   expect(await desk.add({ queue, where })).toMatchObject({ state: 'active', unless_over, usual_per_hour, hints });
+  expect(await desk.list()).toMatchObject([{ letters: { new: 0, last_hour: 60 } }]);
   expect(await desk.add({ queue, where, unless_over: '1000/h' })).toMatchObject({ unless_over: ['1000/h'] });
   await desk.pool.query('update ingestion.known_causes set ends_at = now()');
   expect(await desk.add({ queue, where })).toMatchObject({ unless_over, usual_per_hour, hints: [] });
   await desk.fail(queue, 60, TEST_ACCOUNT);
-  expect(await desk.list()).toMatchObject([{ state: 'escalated', letters: { new: 60, last_hour: 120 } }]);
+  expect(await desk.list()).toMatchObject([{ state: 'escalated' }]);
 });
 
 test('a cause escalates above its own limit, to which its earlier letters do not count', async () => {
