@@ -1,4 +1,4 @@
-// Finds the rows that were committed since the last read. Their times cannot tell, because a slow writer commits old rows after
+// Finds the rows that were committed since the last read. A timestamp would miss some, because a slow writer commits old rows after
 // newer ones. So the cursor is a snapshot, and a row is new if that snapshot could not see its transaction.
 
 /** `at` is the time of the snapshot. Use it to bound the scan, because no index can find the new rows. */

@@ -1,4 +1,4 @@
-// What a team hears about a service that rejects its refunds, on a desk whose letters wait an hour for their retry.
+// Tests the notifications that a team gets when its service rejects refunds. The letters wait an hour for their retry.
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readRetryFacts } from '../../apis/web/status/failures.ts';

@@ -31,7 +31,7 @@ export interface KnownCause extends KnownSelection {
   operation: string;
   addedAt: Date;
   endsAt: Date;
-  /** Its letters per hour before it was first added. */
+  /** The average number of letters per hour before the cause was first added. A renewal keeps it. */
   usualRate: number;
   limits: readonly Rate[];
   escalatedAt: Date | null;

@@ -138,7 +138,7 @@ test('the same flood escalates again, however often its cause is added again', a
   expect(await desk.list()).toMatchObject([{ state: 'escalated' }]);
 });
 
-test('a cause escalates above its own limit, to which its earlier letters do not count', async () => {
+test('a cause escalates above its own limit, and only its new letters count', async () => {
   await desk.fail(queue, 30, TEST_ACCOUNT);
   await desk.add({ queue, where, unless_over: '2/d' });
   await desk.fail(queue, 2, TEST_ACCOUNT);

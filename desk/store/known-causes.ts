@@ -90,8 +90,9 @@ export async function escalateIfOver(client: PoolClient, id: string, limits: rea
 }
 
 export interface CauseLetters extends Record<'dead' | 'retrying' | 'discarded', number> {
-  /** The letters that we have read since the cause was added or renewed, and those of the last hour, also before a renewal. */
+  /** The letters that we have read since the cause was added or renewed. */
   added: number;
+  /** The letters that we have read in the last hour, including those before a renewal. */
   lastHour: number;
   /** Where its letters have died, and their kinds. */
   queues: string[];

@@ -82,7 +82,7 @@ export interface DelayedRetries {
   survived: number;
 }
 
-/** After a shorter delay, the retries themselves soon show how the service is doing. */
+/** A letter counts as delayed if its retry is due later than this after its first death. Earlier retries soon show whether the service is failing. */
 const LONG_DELAY = '90 s';
 
 const DELAYED = `

@@ -178,7 +178,10 @@ async function collect(hits: AsyncIterable<Hit>, most: number, page: Page | unde
   return { matches, unread };
 }
 
-/** The selection is undefined if the filter can never match. It lacks `q` and `where`, whose hits you can read with `search.scan`. */
+/**
+ * Splits a filter into the selection that SQL can apply, and the search for `q` and `where`, which `search.scan` runs. The selection is
+ * undefined if the filter can never match.
+ */
 async function readFilterAndSearch(asked: LetterFilter, { readsData, ...reader }: Reader, page?: Page) {
   const { q } = asked;
   const filter = readLetterFilter(await withQueueNames(asked, reader), reader.kinds);

@@ -8,7 +8,7 @@ import { describeStorefront } from './describe-storefront.ts';
 const noticeOf = (page: Page, words: RegExp) =>
   page.locator('.notice').filter({ has: page.locator('p', { hasText: words }) });
 
-/** The button disappears if the page reconnects by itself first. */
+/** The button disappears if the page reconnects automatically before the click. */
 const tryNow = (page: Page) =>
   page
     .getByRole('button', { name: 'Try now' })
