@@ -14,12 +14,12 @@ x-node: &node
   environment: { RABBITMQ_DEFAULT_PASS: '${SERVERS_PASSWORD}' }
   configs: [{ source: rabbitmq-users, target: /etc/rabbitmq/users.json, mode: 0444 }]
   healthcheck:
-    test: [CMD, rabbitmq-diagnostics, -q, check_running]
+    test: [CMD, bash, -c, '</dev/tcp/127.0.0.1/5672']
     interval: 30s
     timeout: 20s
     retries: 3
     start_period: 120s
-    start_interval: 3s
+    start_interval: 1s
 
 # A process can start while one node is down, so it waits only for the first node to become healthy.
 x-process: &process

@@ -148,7 +148,7 @@ services:
   rabbitmq:
     <<: *server
     build: { context: rabbitmq, target: with-delayed-message-plugin }
-    # Applies to the health check too. As root, it could create the Erlang cookie first, and the server could not read it.
+    # Applies to `docker compose exec` too. As root, rabbitmqctl could create the Erlang cookie first, and the server could not read it.
     user: rabbitmq
     # The data directory is named after the node, which is rabbit@<host name>.
     hostname: rabbitmq
@@ -160,14 +160,15 @@ services:
       - '127.0.0.1:${RABBITMQ_PORT:-5672}:5672'
       - '127.0.0.1:${RABBITMQ_MANAGEMENT_PORT:-15672}:15672'
     volumes: ['rabbitmq-data:/var/lib/rabbitmq']
-    # Each check starts an Erlang VM, which takes one second of CPU.
+    # RabbitMQ opens this port after its plugins and users are loaded. rabbitmq-diagnostics would take a second of CPU for each check,
+    # and time out on a busy machine.
     healthcheck:
-      test: [CMD, rabbitmq-diagnostics, -q, check_running]
+      test: [CMD, bash, -c, '</dev/tcp/127.0.0.1/5672']
       interval: 30s
       timeout: 20s
       retries: 3
       start_period: 120s
-      start_interval: 3s
+      start_interval: 1s
 
   mongo:
     <<: *server
@@ -178,13 +179,14 @@ services:
     environment: &mongo-environment { GLIBC_TUNABLES: glibc.pthread.rseq=1 }
     ports: ['127.0.0.1:${MONGO_PORT:-27017}:27017']
     volumes: ['mongo-8.0-data:/data/db', 'mongo-config:/data/configdb']
+    # mongosh would take a second of CPU for each check, and time out on a busy machine.
     healthcheck:
-      test: [CMD, mongosh, --quiet, --norc, --eval, 'quit(db.adminCommand("ping").ok ? 0 : 1)']
+      test: [CMD, bash, -c, '</dev/tcp/127.0.0.1/27017']
       interval: 30s
       timeout: 15s
       retries: 3
       start_period: 120s
-      start_interval: 2s
+      start_interval: 1s
 
   # Copies the attempt log of MongoDB 8.2 if its volume exists. 8.2 is no longer maintained, and 8.0 cannot open its files.
   # make start_with_logs does this once if the old volume exists. With Compose alone: docker compose run --rm mongo-upgrade

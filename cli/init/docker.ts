@@ -62,11 +62,11 @@ const BROKER = {
       - '127.0.0.1:\${RABBITMQ_MANAGEMENT_PORT:-15672}:15672'
     volumes: ['rabbitmq-data:/var/lib/rabbitmq']
     healthcheck:
-      test: [CMD, rabbitmq-diagnostics, -q, check_running]
+      test: [CMD, bash, -c, '</dev/tcp/127.0.0.1/5672']
       interval: 30s
       timeout: 20s
       start_period: 120s
-      start_interval: 3s
+      start_interval: 1s
 `,
   volume: '  rabbitmq-data:\n',
 };

@@ -137,19 +137,22 @@ test('if a port is in use, the message names the program, and Docker gets anothe
 });
 
 test.each([
-  ['is unhealthy', 'unhealthy'],
-  ['keeps restarting', 'restarting'],
-])('if a container %s, the start fails with its name and its last lines, and everything is stopped', async (_, how) => {
-  const launcher = say('start', { FAKE_DOCKER_TROUBLE: how });
-  expect(await launcher.exited).toBe(FAILURE);
-  expect(launcher.output()).toContain(how === 'unhealthy' ? 'db1 is unhealthy' : 'db1 ended with exit code 1');
-  expect(launcher.output()).toContain(
-    `the last words of db1\nIts full output is in ${join(folder, 'data', 'logs', 'db1.log')}.`,
-  );
-  expect(launcher.output()).toMatch(/RUN_WITH=local make start_with_logs$/);
-  expect(existsSync(join(folder, 'up'))).toBe(false);
-  expect(existsSync(join(folder, 'volumes'))).toBe(true);
-});
+  ['unhealthy', 'db1 is unhealthy (container fake-db1-1, last check: Health check exceeded timeout (5s))'],
+  ['restarting', 'db1 ended with exit code 1 (container fake-db1-1)'],
+])(
+  'if a container is %s, the start fails with the reason and its last lines, and everything is stopped',
+  async (how, reason) => {
+    const launcher = say('start', { FAKE_DOCKER_TROUBLE: how });
+    expect(await launcher.exited).toBe(FAILURE);
+    expect(launcher.output()).toContain(reason);
+    expect(launcher.output()).toContain(
+      `the last words of db1\nIts full output is in ${join(folder, 'data', 'logs', 'db1.log')}.`,
+    );
+    expect(launcher.output()).toMatch(/RUN_WITH=local make start_with_logs$/);
+    expect(existsSync(join(folder, 'up'))).toBe(false);
+    expect(existsSync(join(folder, 'volumes'))).toBe(true);
+  },
+);
 
 test('if the build fails, the reason is shown and nothing is started', async () => {
   const launcher = say('start', { FAKE_DOCKER_TROUBLE: 'failing build' });

@@ -210,9 +210,18 @@ async function startContainers(before: readonly compose.Container[], run: Docker
     const { Name, Service } = container;
     const { lastLines } = await runDocker(['logs', '--tail', '40', Name], { env: run.env });
     const name = displayName(Service, compose.copyOf(container));
-    throw new ProcessError(name, `${how} (container ${Name})`, stripVTControlCharacters(lastLines));
+    const check = container.Health === 'unhealthy' ? await readLastHealthCheck(Name, run) : '';
+    const where = check === '' ? `container ${Name}` : `container ${Name}, last check: ${check}`;
+    throw new ProcessError(name, `${how} (${where})`, stripVTControlCharacters(lastLines));
   }
   throw new ProcessError('docker', 'could not start the containers', end);
+}
+
+/** Returns the last line that a container's health checks have printed. It is not in the container's log, and may be the only clue. */
+async function readLastHealthCheck(container: string, { env }: DockerRun): Promise<string> {
+  const format = '{{range .State.Health.Log}}{{println .Output}}{{end}}';
+  const { stdout } = await runDocker(['inspect', '--format', format, container], { env });
+  return stdout.trim().split('\n').at(-1) ?? '';
 }
 
 export function whatIsWrong(container: Omit<compose.Container, 'Name' | 'Service'>): string | undefined {

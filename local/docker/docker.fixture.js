@@ -94,6 +94,7 @@ else if (called.startsWith('compose ps')) {
   else say('{"user":"operator","password":"first-password"}');
   set('shown');
 } else if (called.startsWith('logs')) say('the last words of db1');
+else if (called.startsWith('inspect')) say('connection refused', '', 'Health check exceeded timeout (5s)');
 else if (called.startsWith('compose logs')) {
   say('api-system-1-1  | {"msg":"a line of the API"}');
   if (called.includes('--follow')) untilInterrupted();
