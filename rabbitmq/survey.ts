@@ -2,6 +2,7 @@
 import { fieldsOf } from '../messages/body.ts';
 import { shareReading } from '../runtime/abort.ts';
 import { isOlderVersion } from '../runtime/versions.ts';
+import { noteLeaderChanges, type Replicas } from './leaders.ts';
 import { ignoreManagementError, type Management, ManagementError } from './management.ts';
 import { policiesFor, type Policy, readPolicies, settingsOf } from './policies.ts';
 import { isSampleQueue } from './sample-queue.ts';
@@ -43,7 +44,7 @@ export interface SurveyedExchange {
 }
 
 /** The limits are those in effect, whether they come from an argument, a policy or an operator policy. Times are in milliseconds. */
-export interface SurveyedQueue {
+export interface SurveyedQueue extends Replicas {
   name: string;
   /** `classic`, `quorum`, `stream`, or the type of a plugin. */
   type: string;
@@ -51,8 +52,6 @@ export interface SurveyedQueue {
   isExclusive?: boolean;
   isTransient?: boolean;
   isDown?: boolean;
-  /** The nodes that have a replica of it. Empty if the broker does not say. */
-  nodes?: string[];
   hasPriorities?: boolean;
   hasSingleActiveConsumer?: boolean;
   maxLength?: number | undefined;
@@ -121,7 +120,7 @@ const STATISTICS_COLUMNS = [
 ];
 const QUEUE_COLUMNS = [
   ...['name', 'type', 'durable', 'auto_delete', 'exclusive', 'state', 'arguments', 'policy', 'operator_policy'],
-  ...['consumers', 'node', 'members'],
+  ...['consumers', 'node', 'members', 'leader'],
   ...STATISTICS_COLUMNS,
 ];
 const CONSUMER_COLUMNS = ['consumer_tag', 'queue.name', 'channel_details.number', 'channel_details.connection_name'];
@@ -271,6 +270,7 @@ function queueOf(listed: Fields, listings: Listings): SurveyedQueue {
     isTransient: listed.durable === false,
     isDown: ['down', 'crashed', 'stopped', 'minority'].includes(String(listed.state)),
     nodes: [listed.members ?? listed.node].flat().filter((node) => typeof node === 'string'),
+    leader: textOf(listed.leader),
     hasPriorities: Number(valuesOf('max-priority')[0]) > 0,
     hasSingleActiveConsumer: valuesOf('single-active-consumer')[0] === true,
     maxLength: lowest(numbersOf('max-length')),
@@ -352,7 +352,11 @@ export function createSurveyor(
   async function take(): Promise<View> {
     const began = performance.now();
     try {
-      last = { survey: await takeSurvey(management) };
+      const survey = await takeSurvey(management);
+      const previous = last.survey;
+      if (previous)
+        noteLeaderChanges(survey.queues, previous.queues, { after: previous.takenAt, before: performance.now() });
+      last = { survey };
     } catch (error) {
       if (!(error instanceof ManagementError)) throw error;
       last = { survey: last.survey, error: error.message };

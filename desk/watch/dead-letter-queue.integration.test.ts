@@ -2,10 +2,11 @@ import { expect, onTestFinished, test } from 'vitest';
 import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
 import type { Watermark } from '../store/watermarks.ts';
 import { createWebPool } from '../../db/destination/pool.ts';
+import { noteLeaderChanges } from '../../rabbitmq/leaders.ts';
 import { surveyOf } from '../../rabbitmq/survey.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import type { ReadQueue } from '../../rabbitmq/foreign/queue.ts';
-import { followDeadLetterQueue, type Round } from './dead-letter-queue.ts';
+import { followDeadLetterQueue, type Loss, type Round } from './dead-letter-queue.ts';
 import { see, type Sighting, UNSEEN } from './presence.ts';
 
 const SECOND = 1_000;
@@ -31,12 +32,16 @@ const seenAt = (second: number): Watermark => ({
   stoppedUntil: -Infinity,
 });
 
-/** Our consumer has paused since second 0, when the queue had delivered 10 letters. It has now delivered `delivered`. */
-async function pausedConsumer(delivered: number) {
+async function follow() {
   const database = await createEndput();
   const pool = createWebPool(database.url, { name: 'test', logger: silent });
   onTestFinished(() => pool.end().then(database.drop));
-  const update = followDeadLetterQueue(pool, READ, 'dlq', IDLE);
+  return followDeadLetterQueue(pool, READ, 'dlq', IDLE);
+}
+
+/** Our consumer has paused since second 0, when the queue had delivered 10 letters. It has now delivered `delivered`. */
+async function pausedConsumer(delivered: number) {
+  const update = await follow();
   let presence = UNSEEN;
   return async (second: number, stored: Watermark, sighting: Sighting = 'up', hasManagement = true) => {
     const now = second * SECOND;
@@ -98,4 +103,77 @@ test('a shutdown does not explain an outage that began after another consumer ha
   await lossesAt(20, seenAt(19), 'shutdown');
   await lossesAt(99, seenAt(40), 'unanswered');
   expect(await lossesAt(100, seenAt(40))).toEqual([expect.stringContaining('may have been down')]);
+});
+
+/** Returns a function that runs a round at a second. It first takes a survey if it is told which node leads the quorum queue. */
+async function consumerOfCluster(members: string[]) {
+  const update = await follow();
+  let survey: Round['survey'];
+  return async (second: number, leader?: string | null) => {
+    const now = second * SECOND;
+    if (leader !== undefined) {
+      const previous = survey;
+      const listings = { major: 4, policies: [], exchanges: [], bindings: [], consumers: [], seesAllConsumers: true };
+      const queues = [{ name: 'dlq', type: 'quorum', leader, members }];
+      survey = { takenAt: now - 100, ...surveyOf({ ...listings, queues }) };
+      if (previous) noteLeaderChanges(survey.queues, previous.queues, { after: previous.takenAt, before: now });
+    }
+    const round: Round = {
+      now,
+      othersStoredUntil: now,
+      survey,
+      lastSurvey: survey,
+      counts: new Map([['dlq', { ready: 0, consumers: 1, at: now }]]),
+      timeOf: (at) => at,
+      presenceOf: () => see(UNSEEN, 0, 'up'),
+      readUptimes: () => Promise.resolve(new Map()),
+      surveyAfter: () => Promise.resolve(survey),
+    };
+    const losses: Loss[] = [];
+    const reading = await update(seenAt(second - 1), [], round, (loss) => Promise.resolve(void losses.push(loss)));
+    return { losses, ...reading };
+  };
+}
+
+test('a new leader exposes the sends that were open between two surveys, and does so once', async () => {
+  const roundAt = await consumerOfCluster(['one', 'two', 'three']);
+  await roundAt(10, 'one');
+  expect((await roundAt(12, 'one')).losses).toEqual([]);
+  expect((await roundAt(14, 'two')).losses).toMatchObject([
+    {
+      sends: 'all',
+      watchEndsAfter: 11_900,
+      startedBefore: 14_000,
+      why: 'the dead-letter queue dlq was down while it changed its leader',
+    },
+  ]);
+  expect((await roundAt(15)).losses).toEqual([]);
+  expect((await roundAt(16, 'two')).losses).toEqual([]);
+});
+
+test('an election exposes the sends until a survey shows its winner', async () => {
+  const roundAt = await consumerOfCluster(['one', 'two', 'three']);
+  await roundAt(10, 'one');
+  expect((await roundAt(12, null)).losses).toMatchObject([{ watchEndsAfter: 9_900, startedBefore: 12_000 }]);
+  expect((await roundAt(14, 'two')).losses).toMatchObject([{ watchEndsAfter: 11_900, startedBefore: 14_000 }]);
+});
+
+test('a quorum queue with one replica has no elections to report', async () => {
+  const roundAt = await consumerOfCluster(['one']);
+  await roundAt(10, 'one');
+  expect((await roundAt(12, null)).losses).toEqual([]);
+});
+
+test('a watch on a replicated queue only ends once a later survey has shown its leader', async () => {
+  const roundAt = await consumerOfCluster(['one', 'two', 'three']);
+  await roundAt(10, 'one');
+  const { readUntil, endsUntil } = await roundAt(13);
+  expect(readUntil).toBeGreaterThanOrEqual(12_000);
+  expect(endsUntil).toBe(9_900);
+});
+
+test('a watch on a quorum queue with one replica does not wait for a survey', async () => {
+  const roundAt = await consumerOfCluster(['one']);
+  await roundAt(10, 'one');
+  expect((await roundAt(13)).endsUntil).toBeGreaterThanOrEqual(12_000);
 });

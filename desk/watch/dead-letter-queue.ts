@@ -4,6 +4,7 @@ import { namesOf } from '../../messages/message-kind.ts';
 import type { ReadQueue } from '../../rabbitmq/foreign/queue.ts';
 import type { Tally } from '../../rabbitmq/foreign/tally.ts';
 import { describeOutage, type Outage, outageOf } from '../../rabbitmq/hazards/failures.ts';
+import { isReplicated, type LeaderChange } from '../../rabbitmq/leaders.ts';
 import { deadLetterRouteOf } from '../../rabbitmq/routing.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
@@ -56,6 +57,7 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
   let candidates: readonly Candidate[] = [];
   /** The queues that dead-lettered to this one according to the last survey. */
   let feeders = new Set<string>();
+  let knownLeaderChange: LeaderChange | undefined;
 
   /** A survey from before a deletion or a restart says nothing about the bindings and the totals that the queue has now. */
   const surveySinceFailure = ({ survey, presenceOf }: Round) =>
@@ -85,6 +87,17 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
       why: `queue ${queue} stopped dead-lettering to ${name}`,
     }));
   }
+
+  const lossInElection = ({ after, before }: LeaderChange, { timeOf }: Round): Loss => ({
+    sends: 'all',
+    startedBefore: timeOf(before),
+    watchEndsAfter: timeOf(after),
+    why: `the dead-letter queue ${name} was down while it changed its leader`,
+  });
+
+  /** Only a later survey shows whether a replicated queue has kept its leader until the end of a watch. */
+  const leaderKnownUntil = ({ survey, timeOf }: Round): number =>
+    survey && isReplicated(survey.queues.get(name)) ? timeOf(survey.takenAt) : Infinity;
 
   function totalsIn(round: Round): Watermark['totals'] {
     const survey = surveySinceFailure(round);
@@ -178,8 +191,15 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     const { counts, now, timeOf } = round;
     const [depth, presence] = [counts.get(name), round.presenceOf(name)];
     const ownStop = ownStopAfter(stored, round);
-    const unchanged = { readUntil: stored.readUntil, endsUntil: stored.readUntil };
+    const reading = (readUntil: number) => ({ readUntil, endsUntil: Math.min(readUntil, leaderKnownUntil(round)) });
+    const unchanged = reading(stored.readUntil);
     const loseUnlessSpared = (loss: Loss) => lose({ sparesFinished: true, watchEndsAfter: stored.readUntil, ...loss });
+
+    const leaderChange = round.survey?.queues.get(name)?.leaderChange;
+    if (leaderChange && leaderChange !== knownLeaderChange) {
+      await loseUnlessSpared(lossInElection(leaderChange, round));
+      knownLeaderChange = leaderChange;
+    }
 
     const outage = outageIn(round);
     if (outage) {
@@ -212,6 +232,6 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     }
     for (const loss of [...losses, ...lossesByRoute(queues, round)]) if (loss) await loseUnlessSpared(loss);
     await saveWatermark(pool, namesOf(kind), name, { upAt: at, readUntil, totals });
-    return { readUntil, endsUntil: readUntil };
+    return reading(readUntil);
   };
 }

@@ -37,12 +37,11 @@ const isOnSameNode = ({ nodes = [] }: Placement, { nodes: others = [] }: Placeme
 export function upSince(gap: Gap, deadLetterQueue: Placement, service: Placement): number {
   const { until, now, uptimes, hasFailed, shortestOutage } = gap;
   const { nodes = [] } = deadLetterQueue;
-  const known = nodes.flatMap((node) => uptimes.get(node) ?? []).sort((a, b) => b - a);
-  // A replicated queue works while most of its nodes do.
-  const majority = known[Math.floor(nodes.length / 2)];
-  if (majority !== undefined && known.length === nodes.length) return Math.min(now - majority, until);
-  // A node reports no uptime for some seconds after its start, but the other nodes can be a majority without it.
-  if (majority !== undefined) return Math.min(now - majority, until - shortestOutage);
+  const known = nodes.flatMap((node) => uptimes.get(node) ?? []);
+  // A replica that is still down does not say when it stopped, but the queue has been working without it.
+  if (nodes.length > 1 && known.includes(0)) return until - shortestOutage;
+  // Any node of a replicated queue may have been its leader, and the queue misses deaths until it has elected another.
+  if (known.length > 0 && known.length === nodes.length) return Math.min(now - Math.min(...known), until);
   // A service cannot reject anything while the only node of its own queue is down.
   return !hasFailed && isOnSameNode(deadLetterQueue, service) ? -Infinity : until - shortestOutage;
 }

@@ -44,10 +44,9 @@ describe('after a gap, a dead-letter queue', () => {
   test.each<[string, Case, number]>([
     ['was up since its node started', { uptimes: { a: 300, b: 900 } }, 700],
     ['was up since we have been counting it, although its uptime lags', { uptimes: { a: 8 }, until: 990 }, 990],
-    ['was up since most of its nodes started', { queue: REPLICAS, uptimes: { a: 900, b: 0, c: 600 } }, 400],
-    ['was up if a majority reports an uptime', { queue: REPLICAS, uptimes: { a: 900, c: 600 } }, 400],
-    ['may have been down if only a minority reports one', { queue: REPLICAS, uptimes: { a: 900 } }, 995],
-    ['is down with most of its nodes', { queue: REPLICAS, uptimes: { a: 900, b: 0, c: 0 } }, 1_000],
+    ['was up since the last of its nodes started', { queue: REPLICAS, uptimes: { a: 900, b: 300, c: 600 } }, 700],
+    ['may have been down if one node reports no uptime', { queue: REPLICAS, uptimes: { a: 900, c: 600 } }, 995],
+    ['may have lost its leader if one node is down', { queue: REPLICAS, uptimes: { a: 900, b: 0, c: 600 } }, 995],
     ['may have been down if no uptime is known', {}, 995],
     ['may have been down if its nodes are unknown', { queue: { nodes: [] }, service: { nodes: [] } }, 995],
     ['has missed nothing if it shares the only node of the service', SAME_NODE, -Infinity],

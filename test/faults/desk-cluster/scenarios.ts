@@ -76,6 +76,13 @@ async function* endsWatch(desk: Desk): Script {
   yield 'start the node';
 }
 
+async function* sendsDuringOutage(desk: Desk): Script {
+  yield 'stop the node';
+  await sendRetries(desk);
+  await expectStored(desk, 2);
+  yield 'start the node';
+}
+
 async function* endsWatchAfterUnseenOutage(desk: Desk): Script {
   await sendRetries(desk);
   await desk.stopConsumer();
@@ -85,9 +92,33 @@ async function* endsWatchAfterUnseenOutage(desk: Desk): Script {
   await expectStored(desk, 2);
 }
 
+async function* keepsLettersAfterElection(desk: Desk): Script {
+  await sendRetries(desk);
+  yield 'stop the node';
+  await desk.endWatchTime();
+  await expectUnknown(desk);
+  await desk.service.answerAll('accept');
+  await redriveOnce(desk);
+  yield 'start the node';
+}
+
+async function* keepsLettersAfterUnseenElection(desk: Desk): Script {
+  await sendRetries(desk);
+  await desk.stopConsumer();
+  yield 'stop the node';
+  await desk.endWatchTime();
+  yield 'start the node';
+  await desk.startConsumer();
+  await expectUnknown(desk);
+  await desk.service.answerAll('accept');
+  await redriveOnce(desk);
+}
+
 async function* goesOnRetrying(desk: Desk): Script {
   await sendRetries(desk);
   yield 'stop the node';
+  // This shows that the election is over, so RabbitMQ no longer drops the rejections.
+  await expectUnknown(desk);
   await desk.service.answerAll('reject');
   await desk.untilAll({ state: 'waiting', cycle: 2, send: 'due' });
   await desk.makeRetriesDue();
@@ -114,8 +145,10 @@ export const SCENARIOS = [
   scenario('they also return if no consumer ran during the outage', CLASSIC, keepsLettersAfterUnseenOutage),
   scenario('a watch ends while an unrelated node is down', UNRELATED, endsWatch),
   scenario('a watch ends if the desk connects to that node, too', { ...UNRELATED, ...FAILING_OVER }, endsWatch),
+  scenario('a watch ends if no consumer ran while that node restarted', UNRELATED, endsWatchAfterUnseenOutage),
   scenario('a watch ends while a follower of a quorum dead-letter queue is down', FOLLOWER, endsWatch),
-  scenario('a watch ends while its former leader is down', LEADER, endsWatch),
-  scenario('a watch ends if no consumer ran while that leader restarted', LEADER, endsWatchAfterUnseenOutage),
+  scenario('so does one that begins while that follower is down', FOLLOWER, sendsDuringOutage),
+  scenario('sent letters return to the desk if its leader stops', LEADER, keepsLettersAfterElection),
+  scenario('they also return if no consumer ran while that leader restarted', LEADER, keepsLettersAfterUnseenElection),
   scenario('retries go on while that leader is down', LEADER, goesOnRetrying),
 ];
