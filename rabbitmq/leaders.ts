@@ -6,10 +6,10 @@ export type LeaderChange = Record<'after' | 'before', number>;
 
 export interface Replicas {
   /** The nodes that have a replica of the queue. Empty if the broker does not say. */
-  nodes?: string[];
+  nodes?: readonly string[] | undefined;
   /** The node that leads a quorum queue. It can be undefined during an election. */
   leader?: string | undefined;
-  /** The last one that we have seen. */
+  /** The latest change of leader that our surveys have shown. */
   leaderChange?: LeaderChange | undefined;
 }
 
@@ -17,7 +17,10 @@ type Queues = ReadonlyMap<string, Replicas>;
 
 export const isReplicated = (queue: Replicas | undefined): boolean => Number(queue?.nodes?.length) > 1;
 
-/** Sets `leaderChange` in the queues of a new survey. `period` lasts from the start of the previous survey to the end of this one. */
+/**
+ * Compares the leaders in a new survey with those in the previous one. A queue with another leader gets `period` as its `leaderChange`, and
+ * the others keep their earlier change. `period` must cover both surveys.
+ */
 export function noteLeaderChanges(queues: Queues, previous: Queues, period: LeaderChange): void {
   for (const [name, queue] of queues) {
     const earlier = previous.get(name);

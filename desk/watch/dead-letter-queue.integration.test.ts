@@ -105,7 +105,7 @@ test('a shutdown does not explain an outage that began after another consumer ha
   expect(await lossesAt(100, seenAt(40))).toEqual([expect.stringContaining('may have been down')]);
 });
 
-/** Returns a function that runs a round at a second. It first takes a survey if it is told which node leads the quorum queue. */
+/** Returns a function that runs the watcher's round at `second`. With a `leader`, or null during an election, the round has a new survey. */
 async function consumerOfCluster(members: string[]) {
   const update = await follow();
   let survey: Round['survey'];

@@ -95,7 +95,7 @@ export function followDeadLetterQueue(pool: Pool, { kind, queue: own }: ReadQueu
     why: `the dead-letter queue ${name} was down while it changed its leader`,
   });
 
-  /** Only a later survey shows whether a replicated queue has kept its leader until the end of a watch. */
+  /** Returns the time of the last survey if this queue is replicated. A watch that ends later must wait, because the leader may have changed since. */
   const leaderKnownUntil = ({ survey, timeOf }: Round): number =>
     survey && isReplicated(survey.queues.get(name)) ? timeOf(survey.takenAt) : Infinity;
 

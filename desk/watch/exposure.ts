@@ -3,6 +3,7 @@
 // We miss a death if the dead-letter queue does not receive it, or loses it before we have read it. RabbitMQ dead-letters without a
 // confirmation, so a crash can lose any death that we have not read yet, even a persistent one.
 import { waysOutOf } from '../../rabbitmq/dead-lettering.ts';
+import { isReplicated } from '../../rabbitmq/leaders.ts';
 import { deadLetterRouteOf } from '../../rabbitmq/routing.ts';
 import type { Survey } from '../../rabbitmq/survey.ts';
 import type { Exposure, OpenWatch } from '../store/watches.ts';
@@ -39,7 +40,7 @@ export function upSince(gap: Gap, deadLetterQueue: Placement, service: Placement
   const { nodes = [] } = deadLetterQueue;
   const known = nodes.flatMap((node) => uptimes.get(node) ?? []);
   // A replica that is still down does not say when it stopped, but the queue has been working without it.
-  if (nodes.length > 1 && known.includes(0)) return until - shortestOutage;
+  if (isReplicated(deadLetterQueue) && known.includes(0)) return until - shortestOutage;
   // Any node of a replicated queue may have been its leader, and the queue misses deaths until it has elected another.
   if (known.length > 0 && known.length === nodes.length) return Math.min(now - Math.min(...known), until);
   // A service cannot reject anything while the only node of its own queue is down.

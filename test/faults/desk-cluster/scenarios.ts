@@ -1,4 +1,4 @@
-// What the desk must do while one node of a cluster is down.
+// These scenarios say what the desk must do while one node of a cluster is down.
 import { expect } from 'vitest';
 import type { Desk, Layout } from './desk.ts';
 
@@ -117,7 +117,7 @@ async function* keepsLettersAfterUnseenElection(desk: Desk): Script {
 async function* goesOnRetrying(desk: Desk): Script {
   await sendRetries(desk);
   yield 'stop the node';
-  // This shows that the election is over, so RabbitMQ no longer drops the rejections.
+  // RabbitMQ would drop rejections during the election, so the service waits until the desk has noticed it.
   await expectUnknown(desk);
   await desk.service.answerAll('reject');
   await desk.untilAll({ state: 'waiting', cycle: 2, send: 'due' });
