@@ -29,7 +29,7 @@ import { expiryTask } from './store/expiry.ts';
 
 /** The first example of the checklist, which is for the queues `billing` and `billing.dlq`, and the exchange `events`. */
 function documentedPermissions() {
-  const manual = readFileSync(new URL('../docs/rabbitmq/production.md', import.meta.url), 'utf8');
+  const manual = readFileSync(new URL('../docs/desk/production.md', import.meta.url), 'utf8');
   const [, configure, write, read] = /set_permissions[^']+'([^']+)'[^']+'([^']+)'[^']+'([^']+)'/.exec(manual) ?? [];
   return { configure, write, read };
 }

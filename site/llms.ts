@@ -5,10 +5,10 @@ import { readSource } from './reference/text.ts';
 /** Comments tell tests where a block of code comes from, and mark generated parts. */
 export const withoutComments = (text: string): string => text.replaceAll(/^ *<!--.*-->\n/gm, '');
 
-/** The three guides as one text for coding assistants, followed by links to all other pages. Links are relative to the root. */
+/** The guides as one text for coding assistants, followed by links to all other pages. Links are relative to the root. */
 export function llmsText(): string {
   const pages = pagesOf(readSource('docs/README.md')).flatMap((section) => section.pages);
-  const isGuide = ({ path }: { path: string }) => /^docs\/(jobs|rabbitmq|tables)\//.test(path);
+  const isGuide = ({ path }: { path: string }) => /^docs\/(desk|jobs|rabbitmq|tables)\//.test(path);
   const addressOf = (path: string) => path.replace(/README\.md/, 'index.md').replace(/\.md(?=#|$)/, '.html');
   const [title, summary = ''] = readSource('README.md').split('\n\n');
   return [

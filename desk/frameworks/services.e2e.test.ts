@@ -10,7 +10,7 @@ import { installedBroker } from '../../test/harness/vhosts.ts';
 import { createApplication, type Files } from '../../test/package/application.ts';
 import { startSystem } from '../system.fixture.ts';
 
-const page = documentAt('docs/rabbitmq/retries.md');
+const page = documentAt('docs/desk/retries.md');
 const exampleOf = (heading: string) =>
   blocksOf({ ...page, text: page.text.split(`### ${heading}\n`)[1] ?? '' })[0]?.code ?? '';
 const policy = /'(\{.*\})'/.exec(sectionOf(page, 'Connect the queues').text)?.[1] ?? '';

@@ -18,7 +18,7 @@ const isSearched = (path: string) => !/^(CHANGELOG|docs\/index|docs\/reference\/
 
 export default {
   title: 'order-ingestion',
-  description: 'Background jobs on PostgreSQL, messages from RabbitMQ, and copies of tables.',
+  description: 'Retries and a dead-letter desk for RabbitMQ, background jobs on PostgreSQL, and copies of tables.',
   lang: 'en-US',
   srcDir: '.staged',
   outDir: 'dist',
@@ -40,6 +40,7 @@ export default {
   },
   themeConfig: {
     nav: [
+      { text: 'Desk', link: '/docs/desk/', activeMatch: '^/docs/desk/' },
       { text: 'Jobs', link: '/docs/jobs/', activeMatch: '^/docs/jobs/' },
       { text: 'RabbitMQ', link: '/docs/rabbitmq/', activeMatch: '^/docs/rabbitmq/' },
       { text: 'Tables', link: '/docs/tables/', activeMatch: '^/docs/tables/' },

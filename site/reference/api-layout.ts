@@ -92,7 +92,7 @@ const MAIN_TOPICS: ApiPage[] = [
     name: 'queues',
     title: 'Queues of other programs',
     introduction:
-      'For guides, see [Dead letters of other programs](../../rabbitmq/dead-letters.md) and [Existing queues](../../rabbitmq/queues.md).',
+      'For guides, see [The desk](../../desk/README.md) and [Processing a queue](../../rabbitmq/queues.md).',
     groups: { 'Dead letters of other programs': ['deadLettersOf', 'importQueue', 'previewImport'] },
     types: ['From', 'FromOptions', 'QueueDelivery', 'Program'],
   },

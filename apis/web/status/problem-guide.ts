@@ -207,7 +207,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   queue_unavailable: {
     topic: RABBITMQ,
     meaning:
-      'An [existing queue](../rabbitmq/queues.md) that a kind reads is missing or unreachable, or a [hazard](../rabbitmq/hazards.md) forbids reading it.',
+      'An [existing queue](../rabbitmq/queues.md) that a kind reads is missing or unreachable, or a [hazard](../desk/hazards.md) forbids reading it.',
     action:
       "Apply the remedy that the problem names, or check the queue's name and the broker's URL. The web process needs the same access to the queue as the consumers.",
     fields: ['`queue`', '`state`, and the hazard in `detail`'],
@@ -239,12 +239,12 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     topic: RABBITMQ,
     meaning: "Letters of a redrive wait for another program's queue, which may be full or have no consumer.",
     action: 'Start the service, or let it catch up. To keep the unsent letters dead, run `operations cancel`.',
-    fields: ['`operation`', 'the [hazard](../rabbitmq/hazards.md) in `detail`'],
+    fields: ['`operation`', 'the [hazard](../desk/hazards.md) in `detail`'],
   },
   service_failing: {
     topic: RABBITMQ,
     meaning:
-      'A service rejects most of its [retries](../rabbitmq/retries.md), which then slow down. Or over 100 letters wait more than 90 seconds for a retry, and fewer than a third as many have recovered in as long a time.',
+      'A service rejects most of its [retries](../desk/retries.md), which then slow down. Or over 100 letters wait more than 90 seconds for a retry, and fewer than a third as many have recovered in as long a time.',
     action: 'Run `dead-letters explain --queue NAME`. The retries catch up automatically.',
     fields: [
       '`queue`',
@@ -255,7 +255,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
     topic: RABBITMQ,
     meaning: 'Retries wait for a queue, which may be full, missing or without a consumer. They spend no attempt.',
     action: 'Start the service, or let it catch up. After a day, the messages become dead letters.',
-    fields: ['`queue`', '`since`, and the [hazard](../rabbitmq/hazards.md) in `detail`'],
+    fields: ['`queue`', '`since`, and the [hazard](../desk/hazards.md) in `detail`'],
   },
   retries_paused: {
     topic: RABBITMQ,
@@ -271,7 +271,7 @@ export const PROBLEM_GUIDE: Record<ProblemType | Problem['code'], Guide> = {
   },
   known_escalated: {
     topic: RABBITMQ,
-    meaning: 'A [known cause](../rabbitmq/known.md) has had more new letters than it allows, so they count again.',
+    meaning: 'A [known cause](../desk/known.md) has had more new letters than it allows, so they count again.',
     action: 'Fix the cause, or repeat its `known add`.',
     fields: [
       '`known_cause`',
