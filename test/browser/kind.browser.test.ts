@@ -56,8 +56,12 @@ describeInChromium('the pages of a project with a dozen kinds of jobs', (chromiu
     await expectOnlyJobs(page);
     await capture(page, 'dead');
 
-    // What did this job get and return?
+    // Which job has the short ID that a colleague has read from the list?
     await page.keyboard.press('Escape');
+    await find(await rows.filter({ hasText: 'Invoice 1008' }).locator('code').innerText());
+    await rows.filter({ hasText: /Invoice 1008.*matches the ID/s }).waitFor();
+
+    // What did this job get and return?
     await find('Invoice 1003');
     await link(/^Invoice 1003/).click();
     await page.reload();

@@ -16,7 +16,7 @@ describeInChromium('a dead letter that holds a wait', (chromium) => {
     const dialog = page.getByRole('dialog');
     await dialog.getByText('This dead letter holds a wait').waitFor();
     await dialog
-      .getByRole('link', { name: id.slice(0, 8) })
+      .getByRole('link', { name: id.slice(-8) })
       .first()
       .click();
     await dialog.getByText('1 of 3 ended').waitFor();

@@ -144,7 +144,7 @@ test('searches find values in errors and data, but nothing that the reader canno
   await endput('delete from messages where message_id = $1', [large]);
   for (const q of ['CUS_1013', '"cus_1013"', 'müller', 'ærØ', '🍵', `a/b "it's" c\\d`])
     expect(await search(q), q).toEqual([`data ${letter}`]);
-  expect(idsOf((await get<FoundPage>(`/v0/messages?q=${letter.slice(0, 8)}`)).messages)).toEqual([letter]);
+  expect(await search(letter.slice(-8).toUpperCase())).toEqual([`id ${letter}`]);
   expect(await search('échec')).toEqual([`error ${letter}`]);
   expect(await search('cus_2000')).toEqual([`data ${escaped}`]);
   for (const q of ['ana@example.com', 'ana@', 'webshop', 'customer', 'cus%1013', 'u00dc', '"cus_101"', '"paym"'])

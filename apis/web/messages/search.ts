@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import { findByShortId, findInGroups, type Found, readFound } from '../../../db/destination/messages/found.ts';
+import { findInGroups, type Found, readFound } from '../../../db/destination/messages/found.ts';
 import { type Place, searchMessages } from '../../../db/destination/messages/search.ts';
 import { searchFields } from '../../../desk/search/search.ts';
 import { titleOf } from '../../../messages/content.ts';
@@ -19,9 +19,6 @@ import { wantedOf } from '../../../messages/fields/search.ts';
 /** A request starts no further chunk after this many milliseconds. */
 const SEARCH_TIME = 600;
 
-/** Lists show the first eight characters of an ID. */
-const SHORT_ID = /^[\da-f]{8}$/i;
-
 const STATES = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
 
 const SearchQuery = strict('SearchQuery', {
@@ -30,7 +27,7 @@ const SearchQuery = strict('SearchQuery', {
       minLength: 1,
       maxLength: 512,
       description:
-        'An ID, a key, the key of a group, or parts of a title, an error or the data. For a source row, the values of its key, separated by spaces. They may follow the name of its kind.',
+        'An ID or its last eight characters, a key, the key of a group, or parts of a title, an error or the data. For a source row, the values of its key, separated by spaces. They may follow the name of its kind.',
     }),
   ),
   kind: KindAsked,
@@ -61,7 +58,7 @@ export type FoundMessage = Static<typeof FoundMessage>;
 export const FoundPage = named('FoundPage', {
   messages: Type.Array(FoundMessage, {
     description:
-      'Matches by ID and key come first. Dead letters and small kinds follow, and then the rest. Each part is roughly newest first, but an unfinished `job_state` is sorted by due time.',
+      'Matches by a complete ID or a key come first. Dead letters and small kinds follow, and then the rest. Each part is roughly newest first, but an unfinished `job_state` is sorted by due time.',
   }),
   next: nullable(Type.String(), 'Pass it as `after` to continue. Null when all messages have been searched.'),
   searched: Type.Number({ description: 'The share of all messages that has been searched so far, from 0 to 1.' }),
@@ -93,8 +90,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       mayReadKeys && rowKey === text ? [] : idsOfRow(services, rowKey),
       mayReadKeys ? onDestination(() => findInGroups(pool, textOfKey(text) ?? text, limit)) : [],
     ]);
-    const ofShortId = SHORT_ID.test(text) ? await onDestination(() => findByShortId(pool, text, limit)) : [];
-    return { ofId: isUuid(text) ? [text.toLowerCase()] : ofShortId, ofKey, ofRow, ofGroup };
+    return { ofId: isUuid(text) ? [text.toLowerCase()] : [], ofKey, ofRow, ofGroup };
   }
 
   app.get('/v0/messages', { onRequest: guard.reading, schema }, async (request, reply): Promise<FoundPage> => {

@@ -6,7 +6,7 @@ import { matcherOf, type Where, wordsOf } from '../../../messages/fields/where.t
 import { parseJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
-import { ifMayContain, mayShow } from '../messages/text-filter.ts';
+import { hasShortId, ifMayContain, mayShow } from '../messages/text-filter.ts';
 import { microsecondsOf } from '../scheduler/listed.ts';
 import { SMALL_BODY, withBodies } from './bodies.ts';
 import { type LetterOrder, type LetterPlace, pageOfLetters } from './dead-letters.ts';
@@ -22,7 +22,7 @@ export interface LetterSearch {
   readsData: boolean;
 }
 
-/** `title` and `error` are null unless they may have the words. `hasTitle` means that the title does have them. */
+/** `title` and `error` are null unless they may have the words. `hasTitle` means that the title does have them, or that they are the short ID. */
 export interface Described {
   title: string | null;
   error: string | null;
@@ -34,7 +34,7 @@ export function describedColumns(wanted: Wanted | undefined): string {
   if (!wanted) return `null as error, null as title, $4::text = '' as "hasTitle"`;
   const title = ifMayContain('m.title', wanted.words);
   return `${ifMayContain('m.error_message', wanted.words)} as error, ${wanted.isExact ? title : 'null'} as title,
-          ${String(!wanted.isExact)} and ${title} is not null and ${hasTitle('$4')} as "hasTitle"`;
+          ${String(!wanted.isExact)} and ${title} is not null and ${hasTitle('$4')} or ${hasShortId(wanted.words)} as "hasTitle"`;
 }
 
 /** Numbers the rows of `pageOfLetters` as `n`. */

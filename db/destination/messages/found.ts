@@ -58,10 +58,3 @@ export async function findInGroups(pool: Pool, key: string, limit: number): Prom
     ) e limit $2`;
   return (await rowsOf<[string]>(pool, { rowMode: 'array', text, values: [key, limit] })).flat();
 }
-
-/** Resolves with up to `limit` IDs that begin with these eight characters. */
-export async function findByShortId(pool: Pool, start: string, limit: number): Promise<string[]> {
-  const text = 'select id from ingestion.jobs where id between $1 and $2 limit $3';
-  const values = [start.padEnd(32, '0'), start.padEnd(32, 'f'), limit];
-  return (await rowsOf<[string]>(pool, { rowMode: 'array', text, values })).flat();
-}

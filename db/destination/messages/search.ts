@@ -8,7 +8,7 @@ import { TOTALS_NOW } from '../totals.ts';
 import type { Filter } from './found.ts';
 import { readKeptSets } from './kept.ts';
 import { ROW_KEY_TEXT } from './keys.ts';
-import { containing, ifMayContain, mayShow } from './text-filter.ts';
+import { containing, hasShortId, ifMayContain, mayShow } from './text-filter.ts';
 
 export interface Search extends Filter, Wanted {
   /** The title, the error or the data must contain all of these words. An empty list matches every message. */
@@ -31,7 +31,7 @@ export interface Place {
   id: string;
 }
 
-export type Matched = 'title' | 'group' | 'key' | 'error' | 'data';
+export type Matched = 'id' | 'title' | 'group' | 'key' | 'error' | 'data';
 
 interface Stage {
   kinds: readonly string[];
@@ -134,6 +134,7 @@ function readCandidates(
 ) {
   const { state, words, isExact, group, row, except, readsData } = search;
   const matched = `case
+    when ${hasShortId(words)} then 'id'
     when $4::text[] = '{}' or ${String(!isExact)} and m.title ilike all ($4) then 'title'
     when m.group_key = $5 then 'group'
     -- The pattern saves parsing nearly all keys.

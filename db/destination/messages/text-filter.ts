@@ -28,3 +28,12 @@ export const mayShow = (words: readonly string[]): string => mayContain('b.body'
 /** SQL for a text column, or null if it cannot contain the words. */
 export const ifMayContain = (column: string, words: readonly string[]): string =>
   `case when ${column} is not null and ${mayContain(`convert_to(${column}, 'UTF8')`, words)} then ${column} end`;
+
+/** Pages show the last eight characters of an ID. */
+const SHORT_ID = /^[\da-f]{8}$/i;
+
+/** Returns an SQL condition that is true if the words are the short ID of the message `m`. */
+export function hasShortId(words: readonly string[]): string {
+  const text = words.join(' ').toLowerCase();
+  return SHORT_ID.test(text) ? `right(m.message_id::text, 8) = ${pg.escapeLiteral(text)}` : 'false';
+}

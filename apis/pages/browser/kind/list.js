@@ -4,7 +4,7 @@ import { reloads } from '../dead-letters/commands.js';
 import { commandButtons, whyNot, whyStale } from '../dead-letters/components.js';
 import { addressOfFilter } from '../dead-letters/filter.js';
 import { has } from '../text/project.js';
-import { messageLink, openedMessage } from '../view/hash-link.js';
+import { messageLink, openedMessage, shortId } from '../view/hash-link.js';
 import { bones, button, byId, foreignText, icon, panel, withValue } from '../view/html.js';
 import { PAUSE } from '../view/list.js';
 import { createPoll } from '../view/poll.js';
@@ -204,7 +204,7 @@ function row(page, message, isCurrent) {
       <span class="row-line line note">
         <span class="toned firm">${stateName(page, message)}</span>
         ${progress(page, job.progress)} ${foreignText(facts.filter(Boolean).join(' · '))}
-        <code class="to-end">${id.slice(0, 8)}</code>
+        <code class="to-end">${shortId(id)}</code>
       </span>
     </a>
   </li>`;

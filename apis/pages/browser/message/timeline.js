@@ -1,5 +1,5 @@
 import { html, nothing } from 'lit-html';
-import { messageLink } from '../view/hash-link.js';
+import { messageLink, shortId } from '../view/hash-link.js';
 import { foreignText, icon } from '../view/html.js';
 
 /** @import { MessageDetails } from '../../../web/messages/details.ts' */
@@ -124,7 +124,7 @@ export function relatives({ text: { text }, formats }, message) {
       ...(cycle > 0 ? [text('messages.cycle', { cycle })] : []),
     ];
     return html`<li>
-      <a class="link" href=${messageLink.hashOf(id)}>${foreignText(kind)} <code>${id.slice(0, 8)}</code></a>
+      <a class="link" href=${messageLink.hashOf(id)}>${foreignText(kind)} <code>${shortId(id)}</code></a>
       <span class="note">${facts.join(' · ')}</span>
     </li>`;
   }

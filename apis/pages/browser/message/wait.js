@@ -1,5 +1,5 @@
 import { html, nothing } from 'lit-html';
-import { messageLink } from '../view/hash-link.js';
+import { messageLink, shortId } from '../view/hash-link.js';
 import { foreignText } from '../view/html.js';
 import { schedulerText } from './standing.js';
 import { hint } from './timeline.js';
@@ -27,7 +27,7 @@ export function waitNote({ formats }, { state, wait, waiters }) {
 export function waitLinks(page, { wait, waiters = [], more_waiters: hasMoreWaiters }) {
   /** @param {Linked} linked */
   function entry({ message_id: id, kind, title, state, key }) {
-    const name = html`${foreignText(kind ?? '')} <code>${id.slice(0, 8)}</code>`;
+    const name = html`${foreignText(kind ?? '')} <code>${shortId(id)}</code>`;
     const said = state === 'unknown' ? text('wait.not-arrived') : page.text.text(`message.state.${state}`);
     const facts = [said, key && text('wait.key', { key }), title !== kind && title?.slice(0, 120)];
     return html`<li>

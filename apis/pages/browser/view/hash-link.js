@@ -13,6 +13,9 @@ const MESSAGE_ID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12
 /** @param {string} words */
 export const isMessageId = (words) => MESSAGE_ID.test(words);
 
+/** Many IDs begin with a timestamp, so only their ends tell them apart. @param {string} id */
+export const shortId = (id) => id.slice(-8);
+
 /** The ID of the message that the URL opens. */
 export const openedMessage = () => messageLink.named(location.hash) ?? letterLink.named(location.hash);
 
