@@ -33,6 +33,7 @@ import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-positi
 import { DeathOrSend } from '../desk/deaths-and-sends.ts';
 import { readLetterHistory } from '../desk/history.ts';
 import { Sends } from '../desk/sends.ts';
+import { NotEditable, whyNotEditable } from './editable.ts';
 import { ForeignFields, LetterState } from './filter.ts';
 import { Forecast } from '../desk/forecast.ts';
 import { ContentFields } from '../desk/letter-content.ts';
@@ -108,6 +109,7 @@ export const LetterDetails = named('LetterDetails', {
   ...ContentFields.properties,
   sends_back: Type.Optional(Type.Boolean({ description: "True if a redrive sends it to another program's queue." })),
   redrive: Type.Optional(Forecast),
+  not_editable: Type.Optional(NotEditable),
   template: nullable(
     Type.Record(Type.String(), Type.Unknown()),
     'A message of this type to fill in, for a letter whose body cannot be read. Null if the type is unknown.',
@@ -208,6 +210,8 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
     const letter = await readLetter(request, reply);
     const summary = shownDetails(letter, kinds);
     const access = await guard.accessOf(request);
+    const isDeadJob = letter.state === 'dead' && !isForeign(kinds, letter.kind);
+    const notEditable = isDeadJob ? await onDestination(() => whyNotEditable(pool, kinds, letter)) : undefined;
     return {
       ...summary,
       ...(await readAttempts(letter)),
@@ -217,6 +221,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
         : await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
       ...(await readShownQueuePosition(letter, request, services)),
       sends_back: isForeign(kinds, letter.kind),
+      ...(notEditable && { not_editable: notEditable }),
       ...(await onDestination(() => readRelatives(pool, letter))),
     };
   });

@@ -203,16 +203,23 @@ async function refusalOfState(client: PoolClient, { messageId, cycle }: EditRequ
 export const startEdit = (pool: Pool, edit: Edit): Promise<Operation | EditRefusal> =>
   startEditWith(pool, edit, { body: edit.body, check: (client) => refusalOfJob(client, edit) });
 
-async function refusalOfJob(
-  client: PoolClient,
-  { messageId, row, otherId, group = NO_GROUP }: Edit,
-): Promise<EditRefusal | undefined> {
-  const exists = 'select from ingestion.messages where message_id = $1';
-  if (otherId !== undefined && (await hasRow(client, exists, [otherId]))) return { refused: 'copy', of: otherId };
+async function refusalOfJob(client: PoolClient, edit: Edit): Promise<EditRefusal | undefined> {
+  const { messageId, group = NO_GROUP } = edit;
+  const duplicate = await findDuplicate(client, edit);
+  if (duplicate) return duplicate;
   // A dead letter that holds a position in an ordered group cannot move to another group. In other lanes, its entry is about to be removed.
   const inOtherGroup = `select from ingestion.line e join ingestion.lanes l on l.name = e.lane
                          where message_id = $1 and e.group_key not in ('', $2) and l.ordered`;
-  if (await hasRow(client, inOtherGroup, [messageId, group])) return { refused: 'group' };
+  return (await hasRow(client, inOtherGroup, [messageId, group])) ? { refused: 'group' } : undefined;
+}
+
+/** Finds out whether the message, or the row that it would store, already exists under another message ID. */
+export async function findDuplicate(
+  client: Pool | PoolClient,
+  { messageId, row, otherId }: Pick<Edit, 'messageId' | 'row' | 'otherId'>,
+): Promise<Extract<EditRefusal, { refused: 'copy' | 'stored' }> | undefined> {
+  const exists = 'select from ingestion.messages where message_id = $1';
+  if (otherId !== undefined && (await hasRow(client, exists, [otherId]))) return { refused: 'copy', of: otherId };
   const names = Object.keys(row.identity);
   if (names.length === 0) return undefined;
   const same = names.map((name, n) => `${name} = $${n + 2}`).join(' and ');

@@ -7,6 +7,18 @@ import { describeDesk } from './describe-desk.ts';
 import { fillLogin } from './parts-of-the-desk.ts';
 
 describeDesk((desk) => {
+  test('says why a job cannot be edited, instead of offering an edit', async () => {
+    desk.state.letters = [{ ...fakeLetter({ message_id: ID }), not_editable: 'STEPS_DONE' }];
+    const { page } = await desk.open({}, `/desk#letter=${ID}`);
+    const letter = page.getByRole('dialog', { name: 'Dead letter' });
+    await letter.getByRole('button', { name: 'Log in' }).click();
+    await fillLogin(page, 'ana', 'right');
+    await letter.getByText('Log in as an operator').waitFor({ state: 'hidden' });
+    await letter.getByText('so it can no longer be edited').waitFor();
+    await letter.getByRole('button', { name: 'Redrive', exact: true }).waitFor();
+    expect(await letter.getByRole('button', { name: 'Edit and redrive' }).count()).toBe(0);
+  });
+
   test('edits an order, shows validation errors, and lists the changes in the history', async () => {
     desk.state.letters = [
       fakeLetter({ message_id: ID, price: '-1.00', reason: 'invalid_message', error_kind: 'invalid_message' }),

@@ -109,7 +109,7 @@ export function actions(page, message) {
     allowed.includes('cancel') &&
       operatorButton(page, 'cancel', cancel, { className: 'is-small', label: text('scheduled.cancel.submit') }),
     isDead && commandButtons(page, 'dead', command, { hasPrimary: true }),
-    isDead && letter && operatorButton(page, 'edit', () => page.openEdit(letter)),
+    isDead && letter && !letter.not_editable && operatorButton(page, 'edit', () => page.openEdit(letter)),
     allowed.includes('restore') && letter?.fate?.state !== 'given_back' && commandButtons(page, 'discarded', command),
     canSendAgain &&
       operatorButton(page, 'redrive', () => page.openCommand({ ...command, kind: 'redrive', again: true })),
@@ -117,10 +117,11 @@ export function actions(page, message) {
   if (!buttons.some(Boolean)) return nothing;
   const outlook =
     letter?.sends_back && (canSendAgain ? page.text.text('letter.send-again') : isDead && forecastOf(page, letter));
+  const whyNoEdit = letter?.not_editable && page.text.text(`error.code.${letter.not_editable}`);
   // Each button keeps its position, so that the focused one is never reused for another action.
   return html`<div class="letter-actions cluster">
     ${buttons.map((one) => one || nothing)}
-    ${[outlook, whyNot(page)].map((note) => (note ? html`<p class="note wide">${note}</p>` : nothing))}
+    ${[outlook, whyNoEdit, whyNot(page)].map((note) => (note ? html`<p class="note wide">${note}</p>` : nothing))}
   </div>`;
 }
 

@@ -64,6 +64,10 @@ export const deskTexts = {
     'Some steps of this message are already completed, so it can no longer be edited. Redrive it to continue with the next step.',
     'Algumas etapas desta mensagem já foram concluídas, então ela não pode mais ser editada. Reenvie-a para continuar na próxima etapa.',
   ],
+  'error.code.NO_HANDLER': [
+    'This kind has no handler, so its messages cannot be edited.',
+    'Este tipo não tem handler, então suas mensagens não podem ser editadas.',
+  ],
   'error.code.OPERATION_STATE': ['The operation has changed state.', 'A operação mudou de estado.'],
   'error.code.OPERATION_UNKNOWN': ['This operation does not exist.', 'Esta operação não existe.'],
   'error.code.SOURCE_UNKNOWN': [
