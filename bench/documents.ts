@@ -13,7 +13,6 @@ import {
 } from './figures.ts';
 import { LABELS } from './dead-letters/labels.ts';
 import { CONTENDERS, type Contender, limitOf, ROWS } from './peers/plan.ts';
-import { SHARE_UNIT } from './peers/table.ts';
 import type { BenchResult } from './result.ts';
 
 type Results = readonly (BenchResult | TableResult)[];
@@ -48,18 +47,13 @@ const JOB_QUEUES = {
 } as const;
 
 type TypicalRow = (typeof ROWS)['typical-10'];
-const slotsOf = (row: TypicalRow) => `${row.slots ?? NaN} slots`;
-const typicalRateOf = (row: TypicalRow) => `${slotsOf(row)}, jobs/s (at most ${inWords(limitOf(row))})`;
-const typicalRowsOf = (row: TypicalRow) => ({
-  [typicalRateOf(row)]: rateOf(row),
-  [`${slotsOf(row)}, % of that limit`]: `${row.title}, ${SHARE_UNIT}`,
-});
+const typicalRateOf = (row: TypicalRow) => `${row.slots ?? NaN} slots, jobs/s (at most ${inWords(limitOf(row))})`;
 
 /** docs/performance.md has a marker for each of these. */
 const EXCERPTS: Record<string, Excerpt> = {
   typical: {
     columns: JOB_QUEUES,
-    rows: { ...typicalRowsOf(ROWS['typical-10']), ...typicalRowsOf(ROWS['typical-100']) },
+    rows: Object.fromEntries([ROWS['typical-10'], ROWS['typical-100']].map((row) => [typicalRateOf(row), rateOf(row)])),
   },
   jobs: {
     columns: JOB_QUEUES,
@@ -128,6 +122,24 @@ const IN_README: [label: string, row: string][] = [
   ['writing with the job (`store`), jobs/s', rateOf(ROWS['store-transactional'])],
 ];
 
+/** The figures of the desk come from two benchmarks, and each row names the number of letters. */
+function deskSummaryOf(results: Results): string {
+  const [moving, explaining] = [resultOf(results, 'dead-letters'), resultOf(results, 'explaining')];
+  const lettersOf = ({ of }: TableResult) => of.split(' ')[0] ?? '';
+  const ours = (label: string) => cellOf(moving, label, CONTENDERS.ours);
+  const seconds = (label: string) => Number(cellOf(explaining, label, 'JSON')) / 1_000;
+  return tableOfResult({
+    head: ['the desk', 'order-ingestion'],
+    rows: [
+      [`reading ${lettersOf(moving)} dead letters, letters/s`, ours(rateOf({ title: LABELS.reading }))],
+      ['sending them back, letters/s', ours(rateOf({ title: LABELS.redrive }))],
+      [`explaining ${lettersOf(explaining)} dead letters, s`, seconds('`explain`, ms')],
+      ['finding one of them by a field, s', seconds('`--where` for one invoice, ms')],
+      [LABELS.small, ours(LABELS.small)],
+    ],
+  });
+}
+
 export function withSummary(readme: string, results: Results = readLatest()): string {
   const peers = resultOf(results, 'peers');
   const rows = IN_README.map(([label, row]) => [
@@ -139,7 +151,8 @@ export function withSummary(readme: string, results: Results = readLatest()): st
   ]);
   return between('figures', readme, [
     `Measured on ${peers.surroundings.cores} cores, which also ran the servers:`,
-    tableOf(['', 'order-ingestion', ...Object.keys(IN_POSTGRES)], rows),
+    deskSummaryOf(results),
+    tableOf(['jobs', 'order-ingestion', ...Object.keys(IN_POSTGRES)], rows),
   ]);
 }
 
@@ -181,11 +194,14 @@ const factorsOf = (triggers: TableResult): string =>
   });
 
 export function withPerformance(document: string, results: Results = readLatest()): string {
-  const peers = resultOf(results, 'peers');
+  const [peers, desk] = [resultOf(results, 'peers'), resultOf(results, 'dead-letters')];
   const blocks = {
     machine: `Measured on ${machineOf(peers.surroundings)},\n${peers.of}.`,
     ...Object.fromEntries(Object.entries(EXCERPTS).map(([mark, excerpt]) => [mark, excerptOf(peers, excerpt)])),
-    'dead letters': excerptOf(resultOf(results, 'dead-letters'), DEAD_LETTERS),
+    'dead letters': paragraphs(
+      `Measured with ${desk.of}, on ${machineOf(desk.surroundings)}.`,
+      excerptOf(desk, DEAD_LETTERS),
+    ),
     sizes: sizesOf(results),
     example: exampleOf(results),
     triggers: factorsOf(resultOf(results, 'triggers')),
