@@ -163,7 +163,7 @@ test('demo/README.md lists the Compose files and profiles', () => {
   expect(files.filter((file) => !existsSync(join(ROOT, file)))).toEqual([]);
 });
 
-describe('docs/troubleshooting.md', () => {
+describe('a table of what you see and what to do', () => {
   test('quotes messages as the programs print them', () => {
     const folders = [
       'apis',
@@ -171,6 +171,7 @@ describe('docs/troubleshooting.md', () => {
       'config',
       'consumer',
       'db',
+      'desk',
       'doctor',
       'local',
       'messages',
@@ -186,7 +187,7 @@ describe('docs/troubleshooting.md', () => {
     );
     const source = files.join('\n').replaceAll(/'\s*\+\s*'/g, '');
     // Numbers and `...` stand for variable parts. The message that quotes a variable comes from Docker Compose.
-    const parts = ['docs/troubleshooting.md', 'demo/README.md']
+    const parts = ['docs/desk/taking.md', 'docs/troubleshooting.md', 'demo/README.md']
       .map(documentAt)
       .flatMap((page) => tableOf(page, 'what you see', 'what to do'))
       .flatMap(([seen = '']) => spansOf(seen))
