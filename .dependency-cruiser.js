@@ -12,7 +12,7 @@ const LEVELS = [
   ['cli/', 'testing/', '(index|client)\\.ts$'],
 ];
 /** Code that a user could have written. */
-const USER_CODE = ['demo/kinds/', 'demo/payment-provider/', 'examples/'];
+const USER_CODE = ['demo/kinds/', 'demo/payment-provider/', 'demo/teams/', 'examples/'];
 const NOT_SHIPPED = [...USER_CODE, 'bench/', 'build/', 'demo/', 'site/', 'test/', '[^/]+\\.config\\.[jt]s$', '\\.'];
 const ENTRY_POINTS = ['(index|client)\\.ts$', 'testing/index\\.ts$', 'plugins/webhooks/index\\.ts$'];
 

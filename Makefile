@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance package light-tag check test test-more test-frameworks test-matrix test-all test-docker servers servers-stop lint format docs docs-serve bench soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample-desk fix-services sample balance package light-tag check test test-more test-frameworks test-matrix test-all test-docker servers servers-stop lint format docs docs-serve bench soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -16,6 +16,12 @@ clean: ## stops everything and deletes data and logs, including Docker volumes
 
 logs: ## follows the logs of the running system
 	$(LOCAL) logs
+
+sample-desk: ## gives work to three services of other teams, whose failures reach the desk on port 8100
+	$(LOCAL) sample-desk
+
+fix-services: ## fixes the bugs of these services, so that a redrive succeeds
+	$(LOCAL) fix-services
 
 sample: ## inserts 200 orders into each source and publishes them
 	$(LOCAL) sample

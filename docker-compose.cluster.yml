@@ -54,6 +54,7 @@ services:
   storefront: *process
   consumer: *process
   kafka-relay: *process
+  teams-desk: *process
 
   # In the profile monitoring. Scrapes every node.
   prometheus:

@@ -373,6 +373,55 @@ services:
     volumes: ['payments:/var/lib/order-ingestion/payments']
     ports: ['127.0.0.1:${PAYMENT_PORT:-8090}:8090']
 
+  # ---- The services of other teams, and their desk. Both use the virtual host `teams`.
+
+  teams-services:
+    <<: *process
+    entrypoint: [node, demo/teams/services/main.ts]
+    environment:
+      RABBITMQ_URL: amqp://ingestion:${SERVERS_PASSWORD}@rabbitmq:5672
+      RABBITMQ_MANAGEMENT_URL: http://rabbitmq:15672
+      TEAMS_SERVICES_PORT: '8101'
+    ports: ['127.0.0.1:${TEAMS_SERVICES_PORT:-8101}:8101']
+    depends_on:
+      rabbitmq: { condition: service_healthy }
+    # The services open this port once they consume their queues.
+    healthcheck:
+      test: [CMD, bash, -c, '</dev/tcp/127.0.0.1/8101']
+      interval: 30s
+      timeout: 15s
+      retries: 3
+      start_period: 120s
+      start_interval: 1s
+
+  # Creates the database db_teams_desk beside the destination.
+  teams-desk:
+    <<: *process
+    entrypoint: [node, demo/teams/desk.ts]
+    environment:
+      RABBITMQ_URL: amqp://ingestion:${SERVERS_PASSWORD}@rabbitmq:5672
+      RABBITMQ_MANAGEMENT_URL: http://rabbitmq:15672
+      DESTINATION_DATABASE_URL: postgres://ingestion:${SERVERS_PASSWORD}@endput:5432/db_postgres_endput
+      TEAMS_DESK_PORT: '8100'
+      TEAMS_DESK_FOLDER: /var/lib/order-ingestion/desk
+      ALLOWED_ORIGINS: ${ALLOWED_ORIGINS:-}
+      LOG_LEVEL: ${LOG_LEVEL:-}
+      LOG_FORMAT: ${LOG_FORMAT:-}
+      STOP_TIMEOUT: ${STOP_TIMEOUT:-}
+    volumes: ['teams-desk-secrets:/var/lib/order-ingestion/desk']
+    ports: ['127.0.0.1:${TEAMS_DESK_PORT:-8100}:8100']
+    depends_on:
+      endput: { condition: service_healthy }
+      rabbitmq: { condition: service_healthy }
+    # The desk opens this port after its consumer is ready.
+    healthcheck:
+      test: [CMD, bash, -c, '</dev/tcp/127.0.0.1/8100']
+      interval: 30s
+      timeout: 15s
+      retries: 3
+      start_period: 180s
+      start_interval: 1s
+
   # ---- Events on Kafka
 
   kafka:
@@ -525,6 +574,7 @@ volumes:
   mongo-data:
   mongo-config:
   desk-secrets:
+  teams-desk-secrets:
   uploads:
   payments:
   kafka-data:

@@ -3,9 +3,8 @@ import { join } from 'node:path';
 import type { Config } from '../config/define.ts';
 import { ADDRESS_FILE, dataFolder } from '../runtime/data-folder.ts';
 import { readEnvFile } from '../runtime/env-file.ts';
-import { reasonOf } from '../runtime/errors.ts';
 import { servicesOf } from '../local/layout.ts';
-import { UserError } from '../local/user-error.ts';
+import { askWith } from './ask.ts';
 
 const POSITIVE = 140;
 const NEGATIVE = 60;
@@ -40,21 +39,3 @@ export async function loadSample(env: NodeJS.ProcessEnv, config: Config): Promis
     : 'With the default retry delay of 10 s, the last one is dead-lettered after about 40 s.';
   console.log(`\nThe orders are published. ${atLast}`);
 }
-
-const askWith =
-  (token: string | undefined) =>
-  async (method: string, url: string, body?: object): Promise<unknown> => {
-    const headers = {
-      ...(body && { 'content-type': 'application/json' }),
-      ...(token && { authorization: `Bearer ${token}` }),
-    };
-    const answer = await fetch(url, { method, headers, ...(body && { body: JSON.stringify(body) }) }).catch(
-      (error: unknown) => {
-        throw new UserError(
-          `No answer to ${method} ${url} (${reasonOf(error)}). Is the system running (make start_with_logs)?`,
-        );
-      },
-    );
-    if (!answer.ok) throw new UserError(`${method} ${url} failed with status ${answer.status}: ${await answer.text()}`);
-    return answer.json();
-  };

@@ -1,6 +1,7 @@
 import type { TProperties, TSchema } from 'typebox';
 import { orderLauncherSettings, orderSourceSettings, shopSettings } from '../config/order-settings.ts';
 import { GIVEN_BY_LAUNCHER } from '../runtime/data-folder.ts';
+import { port } from '../runtime/setting-schemas.ts';
 import * as groups from '../runtime/settings.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
 
@@ -24,6 +25,14 @@ const ORDERS: Section[] = [
   ['The shop', shopSettings],
 ];
 
+const TEAMS: Section = [
+  'The services of other teams, and their desk',
+  {
+    TEAMS_DESK_PORT: port(8100, 'The desk of the teams.'),
+    TEAMS_SERVICES_PORT: port(8101, 'The services of the teams.'),
+  },
+];
+
 type Described = TSchema & { description?: string; default?: unknown; example?: string; enum?: unknown[] };
 
 function linesOf([name, schema]: [string, Described]): string {
@@ -44,7 +53,7 @@ function listOf(what: string, sections: readonly Section[]): string {
 
 /** Maps each generated settings file to its contents. The files in `docs/` ship with the package. */
 export const SETTING_LISTS = {
-  '.env.example': listOf('All settings of the demonstration', [...CORE, ...ORDERS]),
+  '.env.example': listOf('All settings of the demonstration', [...CORE, ...ORDERS, TEAMS]),
   'docs/settings.env': listOf('All settings', CORE),
   'docs/orders/settings.env': listOf('The settings that orders and the shop add', ORDERS),
 };

@@ -54,14 +54,20 @@ export function deskNote(env: NodeJS.ProcessEnv, answer: string, show = 'in'): s
   return `user ${user}, password was changed; ${command} sets a new one`;
 }
 
+const NEXT_IN_DEMONSTRATION = `Next, in another terminal:
+
+  make sample-desk   lets the services of other teams fail, and guides you through their desk
+  make sample        inserts orders into both sources, and publishes them
+
+`;
+
 /** Returns a hint on how to send a first message, or an empty string if there is no sample command. */
 export function nextStep(
   env: NodeJS.ProcessEnv,
   { kinds }: Pick<Config, 'kinds'>,
   running: readonly Running[],
 ): string {
-  if (env[BY_MAKE])
-    return 'Next, in another terminal: make sample inserts orders into both sources and publishes them.\n';
+  if (env[BY_MAKE]) return NEXT_IN_DEMONSTRATION;
   const { url = '' } = running.find(({ service }) => isWeb(service)) ?? {};
   const sample = sampleOf(kinds)?.replaceAll('{origin}', url);
   if (sample === undefined) return '';

@@ -28,7 +28,7 @@ if (!installed || (mustBeNew && !areNew() && !isRunning())) installPackages();
 if (command === 'packages') process.exit(0);
 
 const program = join(root, 'dist', 'cli.js');
-const isDevelopment = ['sample', 'requirements'].includes(command);
+const isDevelopment = ['sample', 'sample-desk', 'fix-services', 'requirements'].includes(command);
 const isBuilt = !mustBeNew && existsSync(program);
 if (isDevelopment || !isBuilt) (await import('tsx/esm/api')).register();
 if (!isBuilt) await (await import('../build/build.ts')).buildPrograms();

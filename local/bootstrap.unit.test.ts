@@ -45,7 +45,7 @@ function firstCommandOf(name: string): string {
 test('each npm script first installs missing packages, and missing servers if it runs any', () => {
   for (const [name, command] of Object.entries(scripts)) {
     // `npm ci` itself runs these two, and the commands of the launcher install what they need.
-    if (['prepare', 'build'].includes(name) || /^node local\/bootstrap.js \w+$/.test(command)) continue;
+    if (['prepare', 'build'].includes(name) || /^node local\/bootstrap.js [\w-]+$/.test(command)) continue;
     const needsServers = /^(bench(?!-figures)|test(?!-docker)|soak|servers$)/.test(name) || command.includes('vitest');
     const wanted = needsServers ? 'requirements' : 'packages';
     expect([name, firstCommandOf(name)]).toEqual([name, `node local/bootstrap.js ${wanted}`]);

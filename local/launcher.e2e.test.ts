@@ -14,6 +14,7 @@ import { findLeftovers, type ServiceProcess, stopLeftovers } from './services/pr
 const PORTS = [
   ...['DB1_PORT', 'DB2_PORT', 'DESTINATION_PORT', 'ATTEMPT_LOG_PORT', 'MONGO_PORT', 'REDIS_PORT', 'RABBITMQ_PORT'],
   ...['RABBITMQ_MANAGEMENT_PORT', 'API_SYSTEM_1_PORT', 'API_SYSTEM_2_PORT', 'CONSUMER_PORT', 'WEB_PORT'],
+  ...['PAYMENT_PORT', 'TEAMS_DESK_PORT', 'TEAMS_SERVICES_PORT'],
 ];
 
 let parent: string;

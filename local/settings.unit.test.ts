@@ -22,9 +22,9 @@ test('settings that the launcher itself gives to its processes are reported as i
   // The launcher uses the values of these if they are set.
   for (const name of ['DESTINATION_DATABASE_URL', 'ATTEMPT_LOG_URL', 'SOURCE_API_URLS', 'PAYMENT_URL', 'PAYMENT_PORT'])
     expect(given.delete(name)).toBe(true);
-  // Only the simulated payment provider has the first one. The others exist only while a system is running.
+  // The first two belong to the demonstration's programs. The others exist only while a system is running.
   for (const name of given)
-    if (/^PAYMENTS_FILE$|^SECOND_SOURCE_DATABASE_URL$|^SOURCE_DATABASE_URL_/.test(name)) given.delete(name);
+    if (/^PAYMENTS_FILE$|^TEAMS_|^SECOND_SOURCE_DATABASE_URL$|^SOURCE_DATABASE_URL_/.test(name)) given.delete(name);
   expect([...given].sort()).toEqual(ASSIGNED.toSorted());
   expect(namesOf(ignored('local', everything))).toEqual(expect.arrayContaining([...given]));
   expect(ignored('local', { QUEUE_MEMBERS: '', MAX_ATTEMPTS: '3' })).toEqual([]);

@@ -41,6 +41,7 @@ test('log lines get the same names as without Docker, and those of servers lose 
   expect(parseLogLine(error)).toEqual({ name: 'rabbitmq', isOurs: false, text: '[error] oh' });
   const end = '\x1b[Kdb1-1 exited with code 137';
   expect(parseLogLine(end)).toEqual({ name: 'db1', isOurs: false, text: 'exited with code 137' });
+  expect(parseLogLine('teams-desk-1  | {}', ['teams_desk'])).toMatchObject({ name: 'teams_desk', isOurs: true });
   expect(parseLogLine('')).toBeUndefined();
 });
 

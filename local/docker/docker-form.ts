@@ -118,7 +118,11 @@ export function dockerForm({ config: written, env: given, settings, savePassword
   /** Streams all container logs to the screen. Resolves on abort, or when all containers have stopped. */
   const followLogs = async () => {
     const onLine = (line: string) => {
-      const { name, isOurs, text } = parseLogLine(line) ?? { name: 'docker', isOurs: false, text: line };
+      const { name, isOurs, text } = parseLogLine(line, Object.keys(written.programs)) ?? {
+        name: 'docker',
+        isOurs: false,
+        text: line,
+      };
       (isOurs ? screen.ours : screen.server)(name)(text);
     };
     const run = { env, signal: following.signal };
@@ -235,15 +239,20 @@ const displayName = (service: string, copy = 1): string =>
   numbered(service.replace(/^api-/, '').replaceAll('-', '_'), copy);
 
 /**
- * Parses a line of `docker compose logs`: `consumer-2  | text`, or a message from Compose such as `db1-1 exited with code 1`.
+ * Parses a line of `docker compose logs`: `consumer-2  | text`, or a message from Compose such as `db1-1 exited with code 1`. `programs` has the
+ * names of the config's programs.
  */
-export function parseLogLine(line: string): { name: string; isOurs: boolean; text: string } | undefined {
+export function parseLogLine(
+  line: string,
+  programs: readonly string[] = [],
+): { name: string; isOurs: boolean; text: string } | undefined {
   // Compose starts the line with an escape sequence, even if the output is not a terminal.
   const [, service, copy, text = '', end] =
     /^(?:\x1b\[K)?([\w.-]+)-(\d+)(?: +\| (.*)| (exited with code \d+).*)$/.exec(line) ?? [];
   if (service === undefined) return undefined;
   const name = displayName(service, Number(copy));
-  const isOurs = end === undefined && /^(consumer$|web$|storefront$|kafka-relay$|payment-provider$|api-)/.test(service);
+  const isProcess = /^(consumer$|web$|storefront$|kafka-relay$|api-)/.test(service) || programs.includes(name);
+  const isOurs = end === undefined && isProcess;
   // Some servers emit color codes even when not writing to a terminal.
   return { name, isOurs, text: end ?? (isOurs ? text : stripVTControlCharacters(text)) };
 }

@@ -100,7 +100,9 @@ const settingsOf = new Map<string, TProperties>([
   ['kafka-relay', { ...processSettings, ...rabbitmqSettings, ...kafkaRelaySettings }],
 ]);
 
-const ports: Record<string, unknown> = readConfiguration(KNOWN_SETTINGS, {});
+const programs = Object.entries(demonstration.programs);
+const programPorts = Object.fromEntries(programs.map(([, { portVariable, port }]) => [portVariable, port]));
+const ports: Record<string, unknown> = { ...readConfiguration(KNOWN_SETTINGS, {}), ...programPorts };
 
 const stopTimeout = parseDuration(readConfiguration(processSettings, {}).STOP_TIMEOUT);
 
@@ -385,7 +387,9 @@ describe('settings', () => {
   });
 
   test('servers get only variables that their images support', () => {
-    const others = services.filter(([name]) => !settingsOf.has(name) && name !== 'payment-provider');
+    const others = services.filter(
+      ([name]) => !settingsOf.has(name) && !(name.replace('-', '_') in demonstration.programs),
+    );
     const variables = others.flatMap(([, { environment }]) => Object.keys(environment ?? {}));
     expect(variables.filter((variable) => !knownVariables.includes(variable))).toEqual([]);
   });
@@ -398,6 +402,7 @@ describe('settings', () => {
       ...attemptLogSettings,
       ...webSettings,
       ...KNOWN_SETTINGS,
+      ...programPorts,
     };
     const asked = [...read('docker-compose.yml').matchAll(/\$\{(\w+)/g)].map((match) => match[1] ?? '');
     expect(asked.filter((name) => !(name in all))).toEqual([]);
@@ -525,7 +530,7 @@ describe('the file for a cluster', () => {
   });
 
   test('changes nothing else', () => {
-    expect(Object.keys(cluster.services).sort()).toEqual([...NODES, ...settingsOf.keys(), 'prometheus'].sort());
+    expect(Object.keys(cluster.services).sort()).toEqual([...NODES, 'teams-desk', ...settingsOf.keys(), 'prometheus'].sort());
     expect(cluster.services.prometheus).toEqual({ build: { target: 'prometheus-cluster' } });
     // Replaces the file that lists a single node.
     expect(monitoringDockerfile).toMatch(
