@@ -3,7 +3,7 @@
 // Each field has one line: its path, `=`, and its values. A value is a mark for its type, its text, and a tab. The fields that a search
 // leaves out come first, and a blank line follows them. The last line has no path, and holds the texts that only a search needs.
 import { MAX_UNPACKED_BYTES } from '../../messages/fields/body.ts';
-import { folded, isSearched, searchedTextsOf } from '../../messages/fields/search.ts';
+import { folded, isSearched, lowerAscii, searchedTextsOf } from '../../messages/fields/search.ts';
 import type { View } from '../../messages/fields/view.ts';
 import type { Hide } from '../../messages/hide.ts';
 import { type Fields, fieldsIn, type FieldValue, isContainer } from '../../messages/fields/fields.ts';
@@ -109,7 +109,7 @@ function itemsOf(value: FieldValue): string {
 /** SQL only lowers the case of ASCII letters, so a text with other capitals is stored once more in lowercase. */
 function isSearchedAsStored(value: FieldValue): value is string | number | bigint | boolean {
   if (typeof value !== 'string') return typeof value !== 'object' && !isHuge(value);
-  return !UNPRINTABLE.test(value) || folded(value) === value.replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase());
+  return !UNPRINTABLE.test(value) || folded(value) === lowerAscii(value);
 }
 
 export interface Lines {

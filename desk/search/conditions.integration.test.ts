@@ -5,7 +5,7 @@ import { pino } from 'pino';
 import { afterAll, expect, test } from 'vitest';
 import { createPool, rowsOf } from '../../db/pool.ts';
 import { fieldsIn } from '../../messages/fields/fields.ts';
-import { hasWords, searchedTextsOf, type Wanted } from '../../messages/fields/search.ts';
+import { showsWords, type Wanted } from '../../messages/fields/search.ts';
 import type { View } from '../../messages/fields/view.ts';
 import { matcherOf, readWhere, TESTS, type Where, writeWhere } from '../../messages/fields/where.ts';
 import { parseAsWritten } from '../../messages/json.ts';
@@ -115,17 +115,17 @@ test('a search finds the same letters in SQL as in JavaScript', async () => {
   const word = fc.oneof(
     fc.string({ unit: fc.constantFrom(...CHARACTERS.filter((one) => one !== '\n')), minLength: 1, maxLength: 2 }),
     fc.constantFrom('true', 'null', 'key', 'éb', '2.5', '2026'),
+    fc.constantFrom('a=b', 'b=true', '"a":null', 'body.a', 'key=a', 'a:2.50', 'body'),
   );
   const wanted: fc.Arbitrary<Wanted> = fc.record({
     words: fc.array(word, { minLength: 1, maxLength: 2 }),
     isExact: fc.boolean(),
   });
   const stored = views.map(linesOf);
-  const texts = views.map((view) => searchedTextsOf(view).join('\n'));
   let found = 0;
   await fc.assert(
     fc.asyncProperty(wanted, async (search) => {
-      const expected = texts.map((one) => hasWords(one, search));
+      const expected = views.map((view) => showsWords(view, search));
       if (expected.includes(true)) found += 1;
       expect(await evaluate(wordsInLines(search), stored)).toEqual(expected);
     }),
@@ -138,6 +138,13 @@ test('a search finds a number as it was written', async () => {
   const body = { format: 'json', json: parseAsWritten('{"data":[149.90]}') as { data: unknown }, bytes: 0 } as const;
   const view = { properties: {}, headers: {}, body, hide: [] };
   expect(await evaluate(wordsInLines({ words: ['149.90'], isExact: true }), [linesOf(view)])).toEqual([true]);
+});
+
+test('a search finds a field with a number, however both spell it', async () => {
+  const json = parseAsWritten('{"data":{"price":149.90}}') as { data: unknown };
+  const stored = linesOf({ properties: {}, headers: {}, body: { format: 'json', json, bytes: 0 }, hide: [] });
+  for (const word of ['"price":149.90', 'body.price=149.9'])
+    expect(await evaluate(wordsInLines({ words: [word] }), [stored])).toEqual([true]);
 });
 
 test('an integer with more digits than PostgreSQL allows can be compared', async () => {

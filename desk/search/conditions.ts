@@ -1,8 +1,8 @@
-// Turns conditions and searches into SQL on `letter_fields f`. The results must agree with `matcherOf` and `hasWords`, which a test checks.
+// Turns conditions and searches into SQL on `letter_fields f`. The results must agree with `matcherOf` and `showsWords`, which a test checks.
 import pg from 'pg';
 import { containing } from '../../db/destination/messages/text-filter.ts';
 import { isOfBody } from '../../messages/fields/fields.ts';
-import { folded, type Wanted } from '../../messages/fields/search.ts';
+import { folded, lowerAscii, type NamedValue, namedValueAt, type Wanted } from '../../messages/fields/search.ts';
 import { numberOf, timeOf, type Where } from '../../messages/fields/where.ts';
 import { ESCAPES, escapeText, item, MARKS, pathOf, textOfNumber } from '../fields/lines.ts';
 
@@ -69,13 +69,41 @@ const START_OF_VALUE = `[${MARKS.string}${MARKS.number}${MARKS.boolean}]`;
 const BEFORE_WORD = `([^\t]*([^a-z0-9\t\x10-\x1f]|${ESCAPES.other}....))?`;
 const AFTER_WORD = `[^a-z0-9${ESCAPES.letter}]`;
 
-/** Returns SQL that says whether the values of a letter have all the words. It is null if the letter has no lines. */
-export function wordsInLines({ words, isExact }: Wanted): string {
-  const stored = words.map((word) => escapeText(folded(word)));
-  const patterns = stored
-    .map((word) => word.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&'))
-    .map((word) => START_OF_VALUE + (isExact ? BEFORE_WORD + word + AFTER_WORD : `[^\t]*${word}`));
-  // `like` rules out most letters quickly, and the regular expression then tells values from paths.
-  return `(lower(f.lines) like all (${arrayOf(stored.map(containing))})
-           and lower(split_part(f.lines, ${literal('\n\n')}, 2)) ~ all (${arrayOf(patterns)}))`;
+const SEARCHED_LINES = `lower(split_part(f.lines, ${literal('\n\n')}, 2))`;
+const EARLIER_ITEMS = `([${Object.values(MARKS).join('')}][^\t]*\t)*`;
+
+const asPattern = (stored: string): string => stored.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&');
+
+/** `like` rules out most letters quickly, and the regular expression then tells values from paths. */
+const linesMatch = (part: string, pattern: string): string =>
+  `(lower(f.lines) like ${literal(containing(part))} and ${SEARCHED_LINES} ~ ${literal(pattern)})`;
+
+function wordInValues(word: string, isExact = false): string {
+  const stored = escapeText(folded(word));
+  const pattern = isExact ? BEFORE_WORD + asPattern(stored) + AFTER_WORD : `[^\t]*${asPattern(stored)}`;
+  return linesMatch(stored, START_OF_VALUE + pattern);
+}
+
+function namedValueInLines({ name, spellings }: NamedValue): string {
+  const paths = [name, `header.${name}`].map((field) => asPattern(lowerAscii(pathOf(field))));
+  const endOfPath = asPattern(pathOf(`body.${name}`).slice(1));
+  const start = `((^|\n)(${paths.join('|')})|${endOfPath})=${EARLIER_ITEMS}`;
+  const matches = spellings
+    .map(escapeText)
+    .map((stored) => linesMatch(stored, start + START_OF_VALUE + BEFORE_WORD + asPattern(stored) + AFTER_WORD));
+  if (spellings.includes('null')) matches.push(linesMatch(MARKS.null, start + MARKS.null));
+  return matches.join(' or ');
+}
+
+/**
+ * Returns SQL that says whether a letter has all the words. It is null if the letter has no lines. `inOtherText` returns a further
+ * condition by which a word can match.
+ */
+export function wordsInLines(wanted: Wanted, inOtherText?: (word: string) => string): string {
+  const conditions = wanted.words.map((word, index) => {
+    const named = namedValueAt(wanted, index);
+    const ways = [inOtherText?.(word), named && namedValueInLines(named), wordInValues(word, wanted.isExact)];
+    return `(${ways.filter((way) => way !== undefined).join(' or ')})`;
+  });
+  return `(${conditions.join(' and ') || 'true'})`;
 }

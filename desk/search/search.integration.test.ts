@@ -96,6 +96,39 @@ describe('a search', () => {
     expect(await find(PLAIN, { q: 'überweisung' })).toEqual(['unread', id]);
   });
 
+  test.each([
+    ...['currency CHF', 'currency=chf', 'price.currency:CHF', '"currency":"CHF"', '"currency": "CHF",'],
+    '{"price":{"amount":12.5,"currency":"CHF"}}',
+  ])('finds a field with its value in letters and jobs, given %s', async (q) => {
+    const { add, addJob, find } = await setUp();
+    const price = { amount: 12.5, currency: 'CHF' };
+    const ids = [await add({ body: JSON.stringify({ price }) }, PLAIN), await addJob({ price })];
+    const other = { price: { amount: 12.5, currency: 'EUR' }, note: 'was CHF' };
+    await add({ body: JSON.stringify(other) }, PLAIN);
+    await addJob(other);
+    expect(await find(PLAIN, { q })).toEqual(ids.toReversed());
+  });
+
+  test('does not match the name of a field alone', async () => {
+    const { add, find } = await setUp();
+    await add({ body: ADA }, PLAIN);
+    expect(await find(PLAIN, { q: 'currency' })).toEqual([]);
+  });
+
+  test('finds words that are spread over the queue, the error and the body', async () => {
+    const { add, find } = await setUp();
+    const id = await add({ body: ADA, error: 'the Ledger is down' }, PLAIN);
+    await add({ body: ADA, error: 'timeout' }, PLAIN);
+    await add({ body: '{"currency":"EUR"}', error: 'the Ledger is down' }, PLAIN);
+    expect(await find(PLAIN, { q: 'billing ledger CHF' })).toEqual([id]);
+  });
+
+  test('does not confirm the value of a hidden field', async () => {
+    const { add, find } = await setUp();
+    await add({ body: ADA }, HIDING);
+    expect(await find(HIDING, { q: '"email":"ada@example.com"' })).toEqual([]);
+  });
+
   test('goes on after the letters of its first statement', async () => {
     const { pool, add, find } = await setUp();
     await pool.query(COPY, [await add({ body: ADA }), 2_100]);

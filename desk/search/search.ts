@@ -13,7 +13,7 @@ import { conditionOf, type Selection } from '../../db/destination/dead-letters/s
 import { microsecondsOf } from '../../db/destination/scheduler/listed.ts';
 import { rowsOf } from '../../db/pool.ts';
 import { isOfBody } from '../../messages/fields/fields.ts';
-import { hasWords, type Wanted } from '../../messages/fields/search.ts';
+import { hasWords, lowerAscii, type Wanted } from '../../messages/fields/search.ts';
 import type { Where } from '../../messages/fields/where.ts';
 import { showsField, wordsInLines } from './conditions.ts';
 import { type CurrentFields, IS_OUTDATED, readCurrentFields, readInBulk, type SearchContext } from './current.ts';
@@ -29,8 +29,17 @@ function verdictOfWhere(current: CurrentFields, where: readonly Where[]): string
                else case when ${lacksPaths} or not f.is_complete or ${IS_OUTDATED} then 'unread' end end`;
 }
 
-const verdictOfWords = (wanted: Wanted): string =>
-  `case when ${wordsInLines(wanted)} then 'match' when not f.is_complete or ${IS_OUTDATED} then 'unread' end`;
+/** SQL condition: the queue, the title or the error has this word. It compares bytes, because the database's encoding may lack the word. */
+function isInDescription(word: string): string {
+  const description = `convert_to(lower(concat_ws(' ', m.died_in, m.title, m.error_message) collate "C"), 'UTF8')`;
+  return `position(decode('${Buffer.from(lowerAscii(word)).toString('hex')}', 'hex') in ${description}) > 0`;
+}
+
+/** The words of a search may be spread over the description and the fields, as in `billing CHF`. */
+function verdictOfWords(wanted: Wanted): string {
+  const hasAll = wordsInLines(wanted, wanted.words.length > 1 ? isInDescription : undefined);
+  return `case when ${hasAll} then 'match' when not f.is_complete or ${IS_OUTDATED} then 'unread' end`;
+}
 
 /** Looks for words in the fields of letters in any state. The result lacks the letters that do not have them. */
 export async function searchFields(context: SearchContext, wanted: Wanted, messageIds: readonly string[]) {

@@ -4,7 +4,9 @@ import { unescaped } from '../find-values.ts';
 import { jsonIn } from '../hide.ts';
 import { DEEPEST_NESTING, parseAsWritten, parseJson, spellingOf } from '../json.ts';
 import type { Kinds } from '../message-kind.ts';
+import { fieldsIn, type FieldValue, isContainer } from './fields.ts';
 import { type Named, type View, viewOf } from './view.ts';
+import { numberOf } from './where.ts';
 
 /** RabbitMQ and we add these headers to each letter. Their counts, times and IDs would match numbers by accident. */
 const BOOKKEEPING = /^header\.x-(death(\.|$)|(first|last)-death-|(delivery|acquired)-count$|ingestion-letter$)/;
@@ -38,10 +40,45 @@ export interface Wanted {
   isExact?: boolean;
 }
 
+const JSON_FIELD = /"[^"]+"\s*:\s*("[^"]*"|[\w.+-]+)/g;
+/** The punctuation around such fields, and the names of the objects and arrays that contain them. */
+const JSON_FRAME = /"[^"]+"\s*:\s*(?=[{[])|[{}[\],]/g;
+
+/** Splits a search at its spaces. In pasted JSON, each field with its value is one word. */
+function wordsOf(search: string): string[] {
+  const fields = search.match(JSON_FIELD) ?? [];
+  const rest = fields.length === 0 ? search : search.replace(JSON_FIELD, ' ').replace(JSON_FRAME, ' ');
+  return [...fields, ...(rest.match(/\S+/g) ?? [])];
+}
+
 /** A search in double quotes is one exact phrase. */
 export function wantedOf(search: string): Required<Wanted> {
   const phrase = /^"([^"]*)"$/.exec(search.trim())?.[1]?.trim();
-  return phrase ? { words: [phrase], isExact: true } : { words: search.match(/\S+/g) ?? [], isExact: false };
+  return phrase ? { words: [phrase], isExact: true } : { words: wordsOf(search), isExact: false };
+}
+
+/** Lowers the case as PostgreSQL does in every locale. */
+export const lowerAscii = (text: string): string => text.replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase());
+
+/** A field whose path ends in `name`, and that has one of these spellings as whole words. Both have passed through `lowerAscii`. */
+export interface NamedValue {
+  name: string;
+  spellings: string[];
+}
+
+const NAME_AND_VALUE = /^(?:"([^"]+)"\s*:\s*|([\w.-]+)(?::|==?))"?([^"]+)"?$/;
+
+/**
+ * Reads a word as a field with a value, which is a second way for it to match. That covers `"currency":"CHF"`, `currency=CHF`, and
+ * `currency` if `CHF` follows. A name alone never matches, because nearly all letters of a queue have the same names.
+ */
+export function namedValueAt({ words, isExact }: Wanted, index: number): NamedValue | undefined {
+  const [word = '', next] = words.slice(index);
+  const [, quotedName, plainName, ownValue] = NAME_AND_VALUE.exec(word) ?? [];
+  const value = ownValue ?? next;
+  if (isExact || value === undefined) return undefined;
+  const spellings = new Set([lowerAscii(value), String(numberOf(value) ?? lowerAscii(value))]);
+  return { name: lowerAscii(quotedName ?? plainName ?? word), spellings: [...spellings] };
 }
 
 function hasWhole(text: string, word: string): boolean {
@@ -57,6 +94,26 @@ export function hasWords(text: string | null, { words, isExact }: Wanted): boole
   return words.every((word) => (isExact ? hasWhole(searched, folded(word)) : searched.includes(folded(word))));
 }
 
+function hasNamedValue(view: View, { name, spellings }: NamedValue): boolean {
+  const { values, masked } = fieldsIn(view);
+  const fits = (value: FieldValue) =>
+    !isContainer(value) && spellings.some((spelling) => hasWhole(lowerAscii(String(value)), spelling));
+  return [...values].some(
+    ([field, own]) =>
+      `.${lowerAscii(field)}`.endsWith(`.${name}`) && isSearched(field) && !masked.has(field) && own.some(fits),
+  );
+}
+
+/** Whether the body, the headers and the properties have all the words between them. */
+export function showsWords(view: View, wanted: Wanted): boolean {
+  const text = searchedTextsOf(view).join('\n');
+  return wanted.words.every((word, index) => {
+    if (hasWords(text, { ...wanted, words: [word] })) return true;
+    const named = namedValueAt(wanted, index);
+    return named !== undefined && hasNamedValue(view, named);
+  });
+}
+
 /** Says where a job has all the words. `data` includes its headers and properties. Only an exact search passes a title. */
 export function matchOf(
   kinds: Kinds,
@@ -68,5 +125,5 @@ export function matchOf(
   if (hasWords(message.error, wanted)) return 'error';
   if (!message.hasData || !body) return undefined;
   const view = viewOf(kinds, message, body, /\d/.test(wanted.words.join()) ? parseAsWritten : parseJson);
-  return hasWords(searchedTextsOf(view).join('\n'), wanted) ? 'data' : undefined;
+  return showsWords(view, wanted) ? 'data' : undefined;
 }

@@ -14,32 +14,59 @@ export interface Where {
 
 export class WhereError extends Error {}
 
-const COMPARISON = /^((?:[^\\=!<>~]|\\.)+)(!=|<=|>=|[=<>~])(.*)$/s;
+const COMPARISON = /^((?:[^\\=!<>~]|\\.)+)(!=|==|<=|>=|[=<>~])(.*)$/s;
 const TEST = /^((?:[^\\=!<>~]|\\.)+)(:)([a-z]+)$/s;
 const NUMBER = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d{1,3})?$/i;
 const TIME = /^\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)?)?$/;
 const FORMS = `Write FIELD=VALUE, or use !=, <, <=, >, >=, ~ for "contains", or FIELD:missing`;
 
+/** These look like the rest of an operator of another language, as in `!==`, `=~` and `=>5`. */
+const REST_OF_OPERATOR = /^([=~]|[<>] ?[-\d])/;
+
+/** Returns the text between the quotes of a value, or undefined if it has none. Double quotes allow the escapes of JSON. */
+function unquoted(value: string): string | undefined {
+  if (/^"([^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/u.test(value)) return JSON.parse(value) as string;
+  return /^(["'])(.*)\1$/s.exec(value)?.[2];
+}
+
+/** Splits a condition at its operator. If a space precedes the operator, the spaces on both sides are only layout. */
+function partsOf(text: string): { field: string; operator: Operator; written: string } | undefined {
+  const [, escaped, operator, value = ''] = COMPARISON.exec(text) ?? TEST.exec(text) ?? [];
+  if (escaped === undefined) return undefined;
+  const trimmed = escaped.replace(/(\\.)| +$/gs, '$1');
+  return {
+    field: trimmed.replace(/\\(.)/gs, '$1'),
+    operator: operator === '==' ? '=' : (operator as Operator),
+    written: trimmed === escaped ? value : value.trimStart(),
+  };
+}
+
 /** Throws a `WhereError`. */
 export function readWhere(text: string): Where {
-  const [, escaped, operator, value = ''] = COMPARISON.exec(text) ?? TEST.exec(text) ?? [];
   const refuse = (why: string) => new WhereError(`The condition ${JSON.stringify(text)} ${why}.`);
-  if (escaped === undefined) throw refuse(`is incomplete. ${FORMS}`);
-  const where = { field: escaped.replace(/\\(.)/gs, '$1'), operator: operator as Operator, value };
+  const parts = partsOf(text);
+  if (!parts?.field) throw refuse(`is incomplete. ${FORMS}`);
+  const { field, operator, written } = parts;
+  const value = unquoted(written) ?? written;
+  const where = { field, operator, value };
   if (where.field.length > LONGEST_FIELD) throw refuse(`has a field of more than ${LONGEST_FIELD} characters`);
   if (operator === ':' && !TESTS.some((test) => test === value))
     throw refuse(`has an unknown test. To compare a value, use =. The tests are ${TESTS.join(', ')}`);
-  if (/^[<>]/.test(where.operator) && !NUMBER.test(value) && timeOf(value) === undefined)
+  if (/^[<>]/.test(operator) && !NUMBER.test(value) && timeOf(value) === undefined)
     throw refuse('must compare with a number, or with a time such as 2026-01-31T12:00Z');
   // An unset shell variable would otherwise select nearly all letters.
   if (value === '' && operator !== '=') throw refuse('lacks a value. To find an empty one, use FIELD:empty');
-  // With `!=`, this would be taken as a value that no letter has.
-  if (/^[=~]/.test(value) && operator === '!=') throw refuse(`has an unknown operator. ${FORMS}`);
+  // This would be taken as a value that no letter has, so the condition would select nothing, or with `!=` everything.
+  if (REST_OF_OPERATOR.test(written) && operator.endsWith('='))
+    throw refuse(`has an unknown operator. ${FORMS}. If the value begins with ${written.charAt(0)}, put it in quotes`);
   return where;
 }
 
-export const writeWhere = ({ field, operator, value }: Where): string =>
-  `${field.replace(/[\\=!<>~]/g, '\\$&')}${operator}${value}`;
+/** Quotes the value only if `readWhere` would otherwise misread it. */
+export function writeWhere({ field, operator, value }: Where): string {
+  const needsQuotes = REST_OF_OPERATOR.test(value) || unquoted(value) !== undefined;
+  return `${field.replace(/[\\=!<>~]| $/g, '\\$&')}${operator}${needsQuotes ? JSON.stringify(value) : value}`;
+}
 
 /** Amounts often travel as strings, so those count as numbers, too. */
 export function numberOf(value: FieldValue): number | bigint | undefined {

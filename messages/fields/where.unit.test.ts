@@ -73,10 +73,29 @@ test.each([
   ['body.a<ten', 'must compare with a number'],
   ['body.a!=', 'lacks a value'],
   ['body.a!==1', 'unknown operator'],
+  ['body.a===1', 'unknown operator'],
+  ['body.a=~^x', 'unknown operator'],
+  ['body.a=>5', 'unknown operator'],
+  ['body.a!=""', 'lacks a value'],
+  [' =CHF', 'is incomplete'],
 ])('%s is refused', (text, reason) => expect(() => readWhere(text)).toThrow(reason));
 
+test.each([
+  ['body.city==Bern', '=', 'Bern'],
+  ['body.city = New York', '=', 'New York'],
+  ['body.city="New York"', '=', 'New York'],
+  ["body.city != 'New York'", '!=', 'New York'],
+  ['body.city="\\"Bern\\""', '=', '"Bern"'],
+  ['body.city="C:\\Users"', '=', 'C:\\Users'],
+  ['body.city="=1"', '=', '=1'],
+  ['body.city~ York', '~', ' York'],
+  ['body.city=<none>', '=', '<none>'],
+])('%s is read as people mean it', (text, operator, value) =>
+  expect(readWhere(text)).toEqual({ field: 'body.city', operator, value }),
+);
+
 test('a written condition reads the same, whatever its field and value', () => {
-  const text = fc.string({ minLength: 1, unit: fc.constantFrom(...'a.:=!<>~\\ \n\'"é'.split('')) });
+  const text = fc.string({ minLength: 1, unit: fc.constantFrom(...'a1.:=!<>~\\ \n\'"é'.split('')) });
   fc.assert(
     fc.property(text, fc.constantFrom('=', '~'), text, (field, operator, value) => {
       expect(readWhere(writeWhere({ field, operator, value }))).toEqual({ field, operator, value });
