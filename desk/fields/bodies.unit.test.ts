@@ -7,6 +7,7 @@ import { jsonTextOf } from '../../messages/fields/view.ts';
 import { matcherOf, readWhere } from '../../messages/fields/where.ts';
 import { applyChanges, draftOf } from '../edit/edit.ts';
 import { letterWith } from '../store/letters.fixture.ts';
+import { changedFieldsOf } from './body.ts';
 import { documentOf, writeDocument } from './document.ts';
 import { escapeText, linesOf } from './lines.ts';
 import { viewOfLetter } from './view.ts';
@@ -203,4 +204,11 @@ describe('an edit', () => {
   ])('is not offered with %j', (properties, refusal) => {
     expect(letter(latin1('Zoë'), properties).draft()).toMatchObject({ text: null, refusal });
   });
+});
+
+test('the route that a service records counts as changed, because a retry puts our exchange there', () => {
+  const route = { 'x-original-exchange': 'shipping.ingestion-redrive.shop', 'x-original-routing-key': 'order.paid' };
+  const changed = changedFieldsOf(letterWith({ headers: { ...route, tenant: 'acme' } }), undefined);
+  expect(changed).toEqual(expect.arrayContaining(Object.keys(route).map((name) => `header.${name}`)));
+  expect(changed).not.toContain('header.tenant');
 });

@@ -8,6 +8,7 @@ import { inheritLongNumbers, parseAsWritten, parseJson, withSpellings, writeJson
 import { attributesInHeaders, isStructured, looksLikeEvent } from '../../rabbitmq/foreign/cloud-events.ts';
 import { type Decoded, type Decoding, decodeBody, decodeDelivery } from '../../rabbitmq/foreign/decode.ts';
 import { originalExchangeOf } from '../../rabbitmq/redrive-exchange.ts';
+import { routeHeadersOf } from '../frameworks/handmade.ts';
 import { messageOfLetter } from '../frameworks/message.ts';
 import type { StoredLetter } from '../letter.ts';
 import { LETTER_HEADER, ORIGINAL_ID, ORIGINAL_USER } from '../read/identity.ts';
@@ -99,6 +100,8 @@ export function changedFieldsOf(letter: StoredLetter, errorHeader: string | unde
   const message = messageOfLetter(letter);
   const sent = headersAfterRedrive(message, errorHeader);
   const changed = Object.keys(message.headers).filter((name) => sent[name] !== message.headers[name]);
-  const headers = [...changed, LETTER_HEADER, ORIGINAL_ID, ORIGINAL_USER].map((name) => `header.${name}`);
+  // After a retry, the recorded route names one of our exchanges. The fields `exchange` and `key` have the original route.
+  const route = routeHeadersOf(message.headers);
+  const headers = [...changed, ...route, LETTER_HEADER, ORIGINAL_ID, ORIGINAL_USER].map((name) => `header.${name}`);
   return ORIGINAL_USER in message.headers ? [...headers, 'user_id'] : headers;
 }

@@ -23,6 +23,8 @@ const ERRORS = [
 const TYPE = /^x?(last)?(error|exception|failure)(type|class|name)$/;
 const STACK = /^x?(last)?((error|exception)(stack|stacktrace|traceback)|stacktrace|traceback)$/;
 const QUEUE = /^x?(original|origin|source|failed)queue(name)?$/;
+const EXCHANGE = /^x?originalexchange$/;
+const ROUTING_KEY = /^x?originalroutingkey$/;
 const COUNTER = /^x-(retries|(retry|retries|redelivery|redelivered)[-_]?count|(retry-)?attempts?)$/i;
 
 const spelled = (name: string): string => name.toLowerCase().replace(/[-_.]/g, '');
@@ -70,10 +72,12 @@ export const annotationsOf = (headers: Headers): string[] => namesOf(headers, AN
 export const resetCounter = (name: string, value: Buffer): Buffer | undefined =>
   COUNTER.test(name) ? zeroed(value) : undefined;
 
+export const routeHeadersOf = (headers: Headers): string[] => namesOf(headers, EXCHANGE, ROUTING_KEY);
+
 /** Reads the route that Spring and many services record. It only names the queue if the message came through the default exchange. */
 export function recordedRouteOf(headers: Headers): Pick<Report, 'queue' | 'basis' | 'exchange' | 'routingKey'> {
-  const [key] = valuesOf(headers, /^x?originalroutingkey$/);
-  const [exchange] = valuesOf(headers, /^x?originalexchange$/);
+  const [key] = valuesOf(headers, ROUTING_KEY);
+  const [exchange] = valuesOf(headers, EXCHANGE);
   const routingKey = keyOf(key);
   return {
     queue: firstText(headers, QUEUE) ?? (exchange === '' ? textOf(routingKey) : undefined),
