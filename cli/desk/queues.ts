@@ -44,10 +44,14 @@ export async function readQueues({ web }: Terminal, limit: number, chosen: Queue
 
 function refusalOfName(name: string, queues: readonly Queue[]): Error {
   const feeders = queues.flatMap(({ queue, dead_letter_queues: fed }) => (fed.includes(name) ? queue : []));
+  if (feeders.length > 0)
+    return mistake(
+      `${name} is a dead-letter queue. --queue takes the queue in which the letters died: ${listOf(feeders)}`,
+    );
+  const elsewhere = queues.flatMap(({ queue }) => (queue.startsWith(`${name}@`) ? queue : []));
+  if (elsewhere.length > 0) return mistake(`Add the virtual host to the name of the queue: ${listOf(elsewhere)}`);
   return mistake(
-    feeders.length > 0
-      ? `${name} is a dead-letter queue. --queue takes the queue in which the letters died: ${listOf(feeders)}`
-      : `We have no dead letters of queue ${name}, and don't watch it.${name.includes('@') ? ' In the virtual host of RABBITMQ_URL, leave out the @.' : ''} "order-ingestion dead-letters queues" lists the queues.`,
+    `We have no dead letters of queue ${name}, and don't watch it.${name.includes('@') ? ' In the virtual host of RABBITMQ_URL, leave out the @.' : ''} "order-ingestion dead-letters queues" lists the queues.`,
   );
 }
 
