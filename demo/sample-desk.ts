@@ -65,7 +65,7 @@ export async function loadDeskSample(env: NodeJS.ProcessEnv, config: Config): Pr
 
   1. Open ${desk}, and log in: user ${USER}, password ${shownPassword}
   2. Open the queue billing. Within half a minute, it shows what its dead letters have in common.
-  3. A producer has sent the currency SFR. Choose Correct on that group, and set body.currency to CHF.
+  3. A producer has sent the currency SFR. Choose Correct on that group, and set body.currency=CHF.
   4. The services have bugs, too. Run make fix-services, and choose Redrive on the other groups.
 
 The users ${Object.keys(TEAMS).join(' and ')} have the same password, and only see their team's queues.

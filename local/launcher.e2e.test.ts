@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { resolveIncident } from '../demo/teams/incident.fixture.ts';
 import { KAFKA_QUEUE } from '../rabbitmq/topology.ts';
 import { queryOnce } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
@@ -156,6 +157,18 @@ test('the next launcher cleans up, keeps the data, and stops completely', async 
   expect(existsSync(join(folder, 'launcher.json'))).toBe(false);
 });
 
+test("the teams' desk explains the sample of their services, and brings each event to them once", async () => {
+  const { running, exited } = await start();
+  const make = async (target: string) => {
+    const command = say(target);
+    expect(await command.exited, command.output()).toBe('ended with exit code 0');
+    return command.output();
+  };
+  await resolveIncident({ settings: running, dataFolder: folder, make });
+  await make('stop');
+  await exited;
+});
+
 test('invalid settings are all reported and prevent the start', async () => {
   const launcher = say('start', { RETRY_DELAYS: '10', MAX_ATTEMPTS: 'many' });
   expect(await launcher.exited).toBe('ended with exit code 1');
@@ -164,10 +177,12 @@ test('invalid settings are all reported and prevent the start', async () => {
   expect(await commandLines()).toEqual([]);
 });
 
-test('without a running system, sample refers to make start_with_logs, and clean deletes everything', async () => {
-  const sample = say('sample');
-  expect(await sample.exited).toBe('ended with exit code 1');
-  expect(sample.output()).toContain('make start_with_logs');
+test('without a running system, the samples refer to make start_with_logs, and clean deletes everything', async () => {
+  for (const command of ['sample', 'sample-desk', 'fix-services']) {
+    const sample = say(command);
+    expect(await sample.exited).toBe('ended with exit code 1');
+    expect(sample.output()).toContain('make start_with_logs');
+  }
   const clean = say('clean');
   expect(await clean.exited).toBe('ended with exit code 0');
   expect(await readdir(folder).catch(() => [])).toEqual([]);

@@ -6,6 +6,7 @@ import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { openFeed } from '../../apis/web/feed/client.fixture.ts';
 import { sumOf } from '../../apis/web/storefront.fixture.ts';
+import { resolveIncident } from '../../demo/teams/incident.fixture.ts';
 import { findDocker } from '../../local/docker/engine.ts';
 import { SUCCESS } from '../../local/services/process.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
@@ -58,6 +59,12 @@ describe('the demonstration', () => {
   test.each([8001, 8002])('/docs answers on port %i', async (port) => {
     expect(await (await fetch(`${at(port).url}/docs`)).text()).toContain('swagger-ui');
     expect((await call(at(port), 'GET', '/docs/json')).body).toHaveProperty(['paths', '/v0/insert-data']);
+  });
+
+  test("the teams' desk on port 8100 explains the sample of their services, and brings each event to them once", async () => {
+    expect(system.settings.TEAMS_DESK_URL).toBe(at(8100).url);
+    const make = (target: string) => terminal.run(`make ${target}`);
+    await resolveIncident({ settings: system.settings, dataFolder: join(clone, '.local'), make });
   });
 
   test('make sample gives 280 stored orders and 120 dead letters, which the feed and make balance report', async () => {

@@ -207,10 +207,14 @@ describe('README.md', () => {
     expect(readme.text.split('\n').length).toBeLessThanOrEqual(180);
   });
 
-  test('has the two commands and a whole program in its first 50 lines', () => {
-    const top = { ...readme, text: readme.text.split('\n').slice(0, 50).join('\n') };
-    expect(top.text).toMatch(/^make start_with_logs .*\nmake test /m);
-    expect(blocksOf(top).map(({ source }) => source)).toContain('examples/first-job/job.mts');
+  const top = (lines: number) => ({ ...readme, text: readme.text.split('\n').slice(0, lines).join('\n') });
+
+  test('says how to see the desk and run the tests in its first 25 lines', () => {
+    expect(top(25).text).toMatch(/^make start_with_logs .*\nmake sample-desk [^]*^make test /m);
+  });
+
+  test('has a whole program in its first 60 lines', () => {
+    expect(blocksOf(top(60)).map(({ source }) => source)).toContain('examples/first-job/job.mts');
   });
 
   test('asks for the oldest Node version that runs the code', () => {
