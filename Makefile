@@ -74,7 +74,7 @@ docs: ## generates docs/reference from the code, and builds the manual as a site
 docs-serve: ## builds the site, and shows it at http://127.0.0.1:4173
 	@npm run --silent docs-serve
 
-BENCHMARKS := scale pages peers typical ordered intake copy dead-letters correcting explaining planted-faults virtual-hosts teams groups triggers jobs sizing retention
+BENCHMARKS := scale pages peers typical ordered intake copy dead-letters on-call correcting explaining planted-faults virtual-hosts teams groups triggers jobs sizing retention
 CHECK_WHAT = $(if $(filter-out $(BENCHMARKS),$(WHAT))$(word 2,$(WHAT)),$(error WHAT must be empty or one of: $(BENCHMARKS)))
 
 bench: ## measures throughput and latency, about 12 minutes; WHAT=peers selects another benchmark, see bench/README.md

@@ -52,6 +52,7 @@ const TABLES = {
   peers: 'Compared with other tools',
   'dead-letters': "Another program's dead letters",
   correcting: 'Correcting dead letters',
+  'on-call': 'The pages and commands of the desk',
   explaining: 'Explaining and filtering dead letters',
   'virtual-hosts': 'One desk for many virtual hosts',
   teams: 'One desk for many teams',

@@ -47,6 +47,7 @@ export async function startDesk(system: System, ...flags: string[]) {
   const env = { ...withoutSettings(process.env), INGESTION_URL: server.url, INGESTION_TOKEN: token };
   return {
     ...server,
+    token,
     post: (path: string, body: object) => call(server, 'POST', path, body, token),
     /** Runs one of our commands against this desk, and resolves with its output. */
     run: async (command: string, ...words: string[]): Promise<string> =>

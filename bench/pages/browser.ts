@@ -12,11 +12,15 @@ const WATCH_TASKS = `
   }).observe({ type: 'longtask' });`;
 const VIEWPORT = { viewport: { width: 1440, height: 900 } };
 
-/** Measures first paint, transfer size and the longest main-thread tasks of a page, in a new browser. */
-export async function measurePage(url: string, { times, seconds }: { times: number; seconds: number }) {
+export function launchBrowser(): Promise<Browser> {
   const executablePath = findChromium();
   if (executablePath === undefined) throw new Error('there is no Chromium; apt-get install chromium');
-  const browser = await chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-dev-shm-usage'] });
+  return chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-dev-shm-usage'] });
+}
+
+/** Measures first paint, transfer size and the longest main-thread tasks of a page, in a new browser. */
+export async function measurePage(url: string, { times, seconds }: { times: number; seconds: number }) {
+  const browser = await launchBrowser();
   try {
     // The first visit also starts browser processes, so it is not measured.
     await visit(browser, url);
