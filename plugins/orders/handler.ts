@@ -12,6 +12,7 @@ const ORDER_MESSAGE = rule('a message with order and origin', (value) =>
 
 /** Allows trailing zeros after the second decimal place, because databases may return 24.90 as 24.9000. */
 const POSITIVE_PRICE = /^(?=.*[1-9])\d{1,100}(\.\d{1,2}0{0,100})?$/;
+export const isPrice = (text: string): boolean => POSITIVE_PRICE.test(text);
 const TIMESTAMP = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2})$/;
 
 /** Simulates failures for the demo. Replace it in production (see `examples/own-handler`). */
@@ -60,7 +61,7 @@ export function brokenRule(order: {
     return `product is longer than ${MAX_PRODUCT_LENGTH} characters`;
   }
   if (!order.product.isWellFormed()) return 'product is not well-formed Unicode';
-  if (!POSITIVE_PRICE.test(order.price)) {
+  if (!isPrice(order.price)) {
     return `price ${quoted(order.price)} is not a positive number with at most 2 decimals`;
   }
   return order.created_at === undefined || isTime(order.created_at)

@@ -1,6 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../../runtime/nullable.ts';
 import { parameterOf, ROLES } from './columns.ts';
+import { Note } from './notes.ts';
 import type { Understood } from './understand.ts';
 
 const UnderstoodFile = Type.Object(
@@ -52,6 +53,7 @@ const RejectedRows = Type.Array(
   Type.Object({
     line: Type.Integer({ description: '1-based line of the file on which the row starts.' }),
     reason: Type.String(),
+    note: Type.Optional(Note),
   }),
   { description: 'The first 1,000 rejected rows.' },
 );
@@ -62,6 +64,7 @@ const counts = {
   rejected: RejectedRows,
   already_imported: Type.Integer({ description: 'Rows whose `key` was imported before, with the same content.' }),
   warnings: Type.Array(Type.String()),
+  notes: Type.Optional(Type.Array(Note, { description: 'One for each warning.' })),
   understood: UnderstoodFile,
 };
 
@@ -90,6 +93,7 @@ export const DryRun = Type.Object(
           'As it would be stored. Null if the row is rejected.',
         ),
         reason: nullable(Type.String(), 'Why the row is rejected.'),
+        note: Type.Optional(Note),
       }),
       { description: 'The first 20 rows.' },
     ),
@@ -110,6 +114,7 @@ export const RefusedFile = Type.Object(
         description: 'Query parameters that have to be added.',
       }),
     ),
+    notes: Type.Optional(Type.Array(Note, { description: 'Empty unless `message` names query parameters.' })),
     understood: Type.Optional(nullable(UnderstoodFile, 'What was understood of the file so far.')),
   },
   {

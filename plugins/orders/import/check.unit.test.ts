@@ -65,10 +65,16 @@ describe('a price', () => {
     return rows.map((row) => (typeof row === 'string' ? row : row[2]));
   };
 
+  const tooHigh = (price: string) => `1: price "${price}" is too high: it must be below 10^12`;
+
+  it('must be below 10^12, because the destination cannot store more', async () => {
+    expect(await pricesOf(['1e12', '999999999999.99'])).toEqual([tooHigh('1000000000000'), '999999999999.99']);
+  });
+
   it.each(['12345678901234567890', '9007199254740993', '1234567890123456', '12345678901234567.89'])(
     'keeps the digits of the JSON number %s',
     async (price) => {
-      expect(await pricesOf([price])).toEqual([price]);
+      expect(await pricesOf([price])).toEqual([tooHigh(price)]);
     },
   );
 
@@ -82,8 +88,8 @@ describe('a price', () => {
 
   it('has a decimal point if it is a long JSON number, and does not decide how text is read', async () => {
     const long = '12345678901234567.250';
-    expect(await pricesOf([long], { decimal: 'comma' })).toEqual(['12345678901234567.25']);
-    expect(await pricesOf([long, '"3,50"', '"1.200"'])).toEqual(['12345678901234567.25', '3.50', '1200']);
+    expect(await pricesOf([long], { decimal: 'comma' })).toEqual([tooHigh('12345678901234567.25')]);
+    expect(await pricesOf([long, '"3,50"', '"1.200"'])).toEqual([tooHigh('12345678901234567.25'), '3.50', '1200']);
     await expect(pricesOf([long, '"1,200"'])).rejects.toThrow('Add decimal=comma');
   });
 });

@@ -1,5 +1,6 @@
 import { shown } from './rows.ts';
 import { UnreadableFileError } from './file.ts';
+import { note } from './notes.ts';
 
 /** The order fields that can be imported from a file. */
 export const ROLES = ['product', 'price', 'security_check', 'created_at'] as const;
@@ -49,11 +50,14 @@ const POSSIBLE = {
   ),
 };
 
+/** Whether a column is named by its position, as in `#3`. */
+export const isPosition = (name: string): boolean => /^#\d{1,4}$/.test(name);
+
 /** Finds columns by exact name, then by position (`#3` is the third column), then by name ignoring case and punctuation. */
 function columnsNamed(names: readonly string[], wanted: string): number[] {
   const exact = names.flatMap((name, index) => (name === wanted ? [index] : []));
   if (exact.length > 0) return exact;
-  const number = Number(/^#(\d{1,4})$/.exec(wanted)?.[1] ?? 0);
+  const number = isPosition(wanted) ? Number(wanted.slice(1)) : 0;
   if (number > 0) return number <= names.length ? [number - 1] : [];
   return plain(wanted) === '' ? [] : columnsIn(names, new Set([plain(wanted)]));
 }
@@ -103,7 +107,10 @@ export function requireColumns(names: readonly string[], wanted: WantedColumns, 
     throw new UnreadableFileError(
       `the file has more than one column ${shown(wanted[repeated] ?? repeated)}. Name one by its position, for example ` +
         `${repeated}=${encodeURIComponent(choices[0] ?? '')}`,
-      [{ parameter: repeated, choices }],
+      {
+        questions: [{ parameter: repeated, choices }],
+        notes: [note('repeated_column', { name: shown(wanted[repeated] ?? repeated) })],
+      },
     );
   }
   const known = names.slice(0, 30).map(shown).join(', ') || 'no column names';
@@ -117,13 +124,13 @@ export function requireColumns(names: readonly string[], wanted: WantedColumns, 
   const hint =
     names.length === 1
       ? '. Several columns have to be separated by commas, semicolons, tabs or pipes'
-      : names.some((name) => /^[\d.,]+$/.test(name))
-        ? '. If the file has no line with column names, add header=none and name columns by position, such as price=%232'
+      : names.every(isPosition)
+        ? '. No line has column names, so name columns by position, such as price=%232, or name that line, as in header=1'
         : '';
   throw new UnreadableFileError(
     `the file has no column ${missing.map((role) => shown(wanted[role] ?? role)).join(' and ')}; it has ${known}${more}. ` +
       `Name the columns in the query: ${remedies.join('&')}${hint}`,
-    missing.map((parameter) => ({ parameter, choices: parameters })),
+    { questions: missing.map((parameter) => ({ parameter, choices: parameters })), notes: [note('no_column')] },
   );
 }
 

@@ -3,6 +3,7 @@ import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CodedError } from '../../../runtime/errors.ts';
+import type { Note } from './notes.ts';
 
 /** A fully uploaded file that can be read repeatedly. */
 export interface StoredFile {
@@ -18,12 +19,20 @@ export interface Question {
   choices: string[];
 }
 
+interface Refusal extends ErrorOptions {
+  questions?: Question[];
+  notes?: Note[];
+}
+
 /** Thrown when the whole file is rejected. No rows have been stored. */
 export class UnreadableFileError extends CodedError {
   readonly questions: Question[];
-  constructor(message: string, questions: Question[] = [], options?: ErrorOptions) {
+  /** A message that names a query parameter needs notes, because the import page cannot show it. */
+  readonly notes: Note[];
+  constructor(message: string, { questions = [], notes = [], ...options }: Refusal = {}) {
     super('IMPORT_UNREADABLE', message, options);
     this.questions = questions;
+    this.notes = notes;
   }
 }
 

@@ -306,6 +306,24 @@ describe('an import', () => {
     expect((await importCsv(source.api, mended, '?key=no')).body).toMatchObject({ rows: 1, already_imported: 1 });
   });
 
+  it('imports each line of an order once, in whichever sequence a later file has them', async () => {
+    const source = await startSourceUnderTest();
+    const send = async (lines: string, query: string) =>
+      (await importCsv(source.api, `No,product,price\n${lines}`, query)).body;
+    expect(await send('1,Tea,2\n1,Mug,8\n', '?key=no')).toMatchObject({
+      rows: 1,
+      rejected: [{ line: 3, reason: expect.stringContaining('add key_of=order') as string }],
+    });
+    const asOrders = '?key=no&key_of=order';
+    expect(await send('1,Mug,8\n1,Tea,2\n1,Tea,2\n', asOrders)).toMatchObject({ rows: 2, already_imported: 1 });
+    expect(await send('1,Tea,2\n1,Pot,5\n1,Tea,2\n1,Mug,8\n', asOrders)).toMatchObject({
+      rows: 1,
+      already_imported: 3,
+    });
+    const stored = await source.sql<{ product: string }>('select product from orders order by product');
+    expect(stored.map(({ product }) => product)).toEqual(['Mug', 'Pot', 'Tea', 'Tea']);
+  });
+
   it.skipIf(RETAIL_SKIPPED)(
     `of a real file takes every order that the destination accepts${RETAIL_SKIPPED}`,
     async () => {

@@ -15,6 +15,7 @@ import type { OrderMetrics } from '../source/metrics.ts';
 import { describeUnderstood, type DryRun, type ImportProgress, type ImportResult } from './answers.ts';
 import { uuidOf } from './check.ts';
 import { receive } from './file.ts';
+import { note } from './notes.ts';
 import { createUploadSpace } from './space.ts';
 import { storeOrders, tryOut } from './store.ts';
 import type { Format } from './table.ts';
@@ -105,8 +106,10 @@ export function createImports(options: {
   /** Warns if the same file was imported before. Without an idempotency key or key columns, its rows will be duplicated. */
   async function warnOfRepetition({ table, warnings }: Understood, fingerprint: string): Promise<void> {
     const before = table.columns.key.length === 0 ? await findSameImport(pool, fingerprint) : undefined;
-    if (before)
-      warnings.push(`The same file was imported before, at ${before.started_at}. Orders stored then: ${before.rows}.`);
+    if (!before) return;
+    const { started_at: at, rows } = before;
+    const text = `The same file was imported before, at ${at}. Orders stored then: ${rows}.`;
+    warnings.push({ text, note: note('same_file', { at, rows }) });
   }
 
   return {
@@ -193,7 +196,11 @@ export function createImports(options: {
 }
 export type Imports = ReturnType<typeof createImports>;
 
-const findingsOf = (file: Understood) => ({ warnings: file.warnings, understood: describeUnderstood(file) });
+const findingsOf = (file: Understood) => ({
+  warnings: file.warnings.map(({ text }) => text),
+  notes: file.warnings.map((one) => one.note),
+  understood: describeUnderstood(file),
+});
 
 /** Identifies a file together with its import parameters. */
 const fingerprintOf = ({ hints, importTotals }: ImportRequest, sha256: string): string =>

@@ -1,11 +1,13 @@
 import { parseAmount, toDecimal } from './amounts.ts';
 import type { Question } from './file.ts';
+import { type Note, note } from './notes.ts';
 import { shown } from './rows.ts';
 import { parseTime, toIsoTime } from './times.ts';
 
 /** A parameter that the client must set to resolve an ambiguity, with the reason. */
 interface Undecided extends Question {
   reason: string;
+  note: Note;
 }
 
 /** Tallies which format a column's unambiguous values use, to decide how to parse the ambiguous values. */
@@ -36,6 +38,7 @@ export function askForDecimal({ line, text }: { line: number; text: string }): U
   return {
     parameter: 'decimal',
     choices: ['comma', 'point'],
+    note: note('decimal', { line, value: shown(text) }),
     reason:
       `price ${shown(text)} in line ${line} may be ${comma} or ${point}, and the other prices do not tell which. ` +
       'Add decimal=comma for the first reading or decimal=point for the second',
@@ -48,6 +51,7 @@ export function askForDates({ line, text }: { line: number; text: string }): Und
   return {
     parameter: 'dates',
     choices: ['dmy', 'mdy'],
+    note: note('dates', { line, value: shown(text) }),
     reason:
       `created_at ${shown(text)} in line ${line} may be ${dmy?.slice(0, 10)} or ${mdy?.slice(0, 10)}, and the other dates do not ` +
       'tell which. Add dates=dmy for the first reading (day first) or dates=mdy for the second (month first)',

@@ -1,6 +1,7 @@
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../../db/pool.ts';
 import { askSource, onSource } from '../../../tables/capture/server.ts';
 import { columnsOf, insertOrders, type NewOrder } from '../source/table.ts';
+import type { RejectedRow } from './rows.ts';
 
 /** An import's progress. All counts refer to the file's first `done_rows` rows. */
 export interface ImportCounts {
@@ -10,7 +11,7 @@ export interface ImportCounts {
   rows: number;
   already_imported: number;
   rejected_count: number;
-  rejected: { line: number; reason: string }[];
+  rejected: RejectedRow[];
 }
 
 export interface ImportRecord<Result = unknown> extends ImportCounts {
@@ -35,7 +36,13 @@ export interface KeyedOrder extends NewOrder {
   /** The 1-based row number in the file. */
   row: number;
   line: number;
-  key?: { id: string; content: string; text: string };
+  key?: {
+    id: string;
+    /** The ID that this line of an order would have got from an import with `key_of=row`. */
+    formerId?: string;
+    content: string;
+    text: string;
+  };
 }
 
 const COLUMNS = `
@@ -173,13 +180,13 @@ export async function findRepeated(
   const text = `
     select replace(k.row_key::text, '-', '') as id, replace(k.content::text, '-', '') as content
       from imported_rows k join orders o on o.id = k.order_id where k.row_key = any ($1::uuid[])`;
-  const values = [orders.map(({ key }) => key?.id)];
+  const values = [orders.flatMap(({ key }) => [key?.id, key?.formerId ?? []].flat())];
   for (const { id, content } of await askSource<{ id: string; content: string }>(database, { text, values }))
     seen.set(id, content);
   const result = { fresh: [] as KeyedOrder[], alreadyImported: 0, changed: [] as KeyedOrder[] };
   for (const order of orders) {
-    const { id = '', content = '' } = order.key ?? {};
-    const before = seen.get(id);
+    const { id = '', formerId = '', content = '' } = order.key ?? {};
+    const before = seen.get(id) ?? (seen.get(formerId) === content ? content : undefined);
     seen.set(id, before ?? content);
     if (before === undefined) result.fresh.push(order);
     else if (before === content) result.alreadyImported += 1;

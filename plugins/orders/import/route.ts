@@ -44,6 +44,12 @@ const Query = Type.Object(
     security_check: columnName('Column with the security check, true or false. Without it, every row passes.'),
     created_at: columnName('Column with the date and time of the order. Without it: the time of the import.'),
     key: columnName('Columns that identify a row, separated by commas, such as `order_no`.'),
+    key_of: Type.Optional(
+      Type.Enum(['row', 'order'], {
+        description:
+          'row, the default: `key` is unique for each row. order: rows with the same `key` are lines of one order, and all are imported.',
+      }),
+    ),
     delimiter: Type.Optional(Type.Enum([',', ';', '|', 'tab'], { description: 'What separates columns.' })),
     quotes: Type.Optional(
       Type.Enum(['double', 'none'], {
@@ -160,9 +166,11 @@ export function registerImportOrders(
       } catch (error) {
         if (!(error instanceof UnreadableFileError)) throw error;
         const message = `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}.`;
-        const { code, questions } = error;
+        const { code, questions, notes } = error;
         const understood = sofar ? describeUnderstood(sofar) : null;
-        return reply.code(400).send({ statusCode: 400, code, error: 'Bad Request', message, questions, understood });
+        return reply
+          .code(400)
+          .send({ statusCode: 400, code, error: 'Bad Request', message, questions, notes, understood });
       }
     });
     done();
@@ -194,6 +202,7 @@ function hintsOf(query: Static<typeof Query>, announced: FormatHints['announced'
     decimal,
     dates,
     announced,
+    keyOf: query.key_of,
     delimiter: delimiter === 'tab' ? '\t' : delimiter,
     quotes: quotes === undefined ? undefined : quotes === 'double',
     header: header === undefined ? undefined : header === 'none' ? ('none' as const) : Number(header),

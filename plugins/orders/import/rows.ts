@@ -1,3 +1,5 @@
+import type { Note } from './notes.ts';
+
 /** A parsed row, with its cells in column order. */
 export interface Row {
   /** The 1-based line number where the row starts. */
@@ -10,6 +12,7 @@ export interface Row {
 export interface RejectedRow {
   line: number;
   reason: string;
+  note?: Note;
 }
 
 /** Formats a value for an error message. */

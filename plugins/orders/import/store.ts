@@ -14,6 +14,7 @@ import { ApiError } from '../../../apis/http/errors.ts';
 import type { OrderMetrics } from '../source/metrics.ts';
 import type { DryRun } from './answers.ts';
 import { createRowCheck } from './check.ts';
+import { note } from './notes.ts';
 import type { RejectedRow, Row } from './rows.ts';
 import { readRows, type Understood } from './understand.ts';
 
@@ -29,8 +30,16 @@ interface StoreOptions {
   moved: (counts: ImportCounts) => void;
 }
 
-const changedReason = ({ key }: KeyedOrder): string =>
-  `${key?.text ?? 'the row'} was imported before with other content. If it is another row, add a column to the parameter key`;
+function rejectChanged({ line, key }: KeyedOrder, { keyOf }: Understood): RejectedRow {
+  const text = key?.text ?? 'the row';
+  const advice =
+    keyOf === 'row' ? 'If it is another line of that order, add key_of=order' : 'Correct that order in this source';
+  return {
+    line,
+    reason: `${text} was imported before with other content. ${advice}`,
+    note: note('changed', { key: text }),
+  };
+}
 
 /**
  * Stores a file's orders and resolves with the totals for the whole import. An interrupted import resumes after its last committed row. If
@@ -54,9 +63,12 @@ export async function storeOrders(
       const isNext = (one: { row: number }) => one.row > from && one.row <= row;
       let after = counts;
       const isSaved = await saveImported(pool, { importId, from }, orders.filter(isNext), (saved) => {
-        const changed = saved.changed.map((order) => ({ ...order, reason: changedReason(order) }));
+        const changed = saved.changed.map((order) => ({ row: order.row, ...rejectChanged(order, understood) }));
         const more = [...rejected.filter(isNext), ...changed].sort((one, other) => one.row - other.row);
-        const listed = [...counts.rejected, ...more.map(({ line, reason }) => ({ line, reason }))];
+        const listed = [
+          ...counts.rejected,
+          ...more.map(({ line, reason, note }) => ({ line, reason, ...(note && { note }) })),
+        ];
         after = {
           done_rows: row,
           last_line: line,
@@ -165,7 +177,7 @@ export async function tryOut(pool: Pool, understood: Understood, options: Pick<S
               security_check: checked.securityCheck,
               created_at: checked.createdAt ?? null,
             };
-        preview.push({ line: row.line, given: givenOf(row), order, reason: isRejected ? checked.reason : null });
+        preview.push({ line: row.line, given: givenOf(row), order, reason: null, ...(isRejected && checked) });
       }
       if (isRejected) reject(checked);
       else orders.push(checked);
@@ -178,7 +190,7 @@ export async function tryOut(pool: Pool, understood: Understood, options: Pick<S
     const { fresh, alreadyImported, changed } = await findRepeated(pool, orders, keys);
     result.rows += fresh.length;
     result.already_imported += alreadyImported;
-    for (const order of changed) reject({ line: order.line, reason: changedReason(order) });
+    for (const order of changed) reject(rejectChanged(order, understood));
   }
   return { ...result, preview };
 }

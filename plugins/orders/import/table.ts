@@ -4,6 +4,7 @@ import { type Columns, findColumns, type WantedColumns } from './columns.ts';
 import { type Dialect, readDelimited, type QuoteEvidence } from './delimited.ts';
 import { checkedEncoding, decode, wrongEncoding } from './encoding.ts';
 import { type StoredFile, UnreadableFileError } from './file.ts';
+import { findHeader, HEADER_WITHIN } from './header.ts';
 import {
   jsonFormOf,
   type JsonForm,
@@ -14,7 +15,7 @@ import {
   readObjects,
 } from './json.ts';
 import { type Line, readLines } from './lines.ts';
-import { type RejectedRow, type Row, isEmpty, textOf } from './rows.ts';
+import { type RejectedRow, type Row, isEmpty } from './rows.ts';
 import { recognize } from './signatures.ts';
 import { readWorkbook } from './workbook.ts';
 
@@ -39,6 +40,8 @@ export interface Table {
   delimiter: string | undefined;
   /** The header's 1-based line number. Undefined if the file has no header. */
   header: number | undefined;
+  /** The first line that looks like an order, but is not read because it is the header or above it. */
+  skippedOrder?: number | undefined;
   names: string[];
   columns: Columns;
   /** Streams the data rows in batches. To resolve ambiguous CSV quotes, the parser asks `isComplete` whether cells form a full row with a price. */
@@ -49,11 +52,6 @@ export interface Table {
   ) => AsyncIterable<(Row | RejectedRow)[]>;
 }
 
-/** How many rows to search for the header, which may be preceded by titles, shop names or dates. */
-const HEADER_WITHIN = 100;
-/** Limits for a header, so that a binary file is not mistaken for a table. */
-const MAX_COLUMNS = 1_000;
-const LONGEST_NAME = 200;
 const DELIMITERS = [',', ';', '\t', '|'];
 
 /** Detects a file's format and finds its header. Throws an `UnreadableFileError` if the file is not tabular. */
@@ -112,12 +110,13 @@ async function openDelimited(
     if (!best || one.found > best.found || (one.found === best.found && one.regular > best.regular)) best = one;
   }
   if (!best) throw new Error('no delimiter was tried');
-  const { delimiter, header, names, columns, firstLine = lines[0]?.number ?? 1 } = best;
+  const { delimiter, header, skippedOrder, names, columns, firstLine = lines[0]?.number ?? 1 } = best;
   return {
     format: delimiter === '\t' ? 'tsv' : 'csv',
     encoding,
     delimiter,
     header,
+    skippedOrder,
     names,
     columns,
     read: (isComplete, quotes = true, evidence) =>
@@ -149,34 +148,6 @@ function regularity(rows: readonly Row[]): number {
   return Math.max(0, ...counts.values());
 }
 
-/** Picks the header: the row that contains the most of the column names we need, or the earliest on a tie. `found` counts those names. */
-function findHeader(all: readonly Row[], { header, columns: wanted }: TableHints) {
-  const rows = all.filter(({ cells }) => cells.length <= MAX_COLUMNS);
-  const describe = (row: Row | undefined) => {
-    const names = row?.cells.map((cell) => textOf(cell).slice(0, LONGEST_NAME)) ?? [];
-    const columns = findColumns(names, wanted);
-    const found = Object.keys(columns.positions).length + columns.key.length;
-    // Column names may contain line breaks, so the header can span several lines.
-    const firstLine = row && (rows[rows.indexOf(row) + 1]?.line ?? row.line + 1);
-    return { header: row?.line, firstLine, names, columns, found };
-  };
-  if (header === 'none') {
-    const widest = Math.max(0, ...rows.map(({ cells }) => cells.length));
-    const names = Array.from({ length: widest }, (_, index) => `#${index + 1}`);
-    return { ...describe(undefined), names, columns: findColumns(names, wanted) };
-  }
-  if (header !== undefined) return describe(rows.find(({ line }) => line === header));
-  const filled = rows.filter((row) => !isEmpty(row)).slice(0, HEADER_WITHIN);
-  const best = filled
-    .map(describe)
-    .reduce((one, other) => (other.found > one.found ? other : one), describe(undefined));
-  if (best.found > 0) return best;
-  // No column name matched. Use the first row with several filled cells, because title rows have only one.
-  const widthOf = ({ cells }: Row) => cells.filter((cell) => textOf(cell) !== '').length;
-  const widest = Math.max(0, ...filled.map(widthOf));
-  return describe(filled.find((row) => widthOf(row) >= Math.min(widest, 2)));
-}
-
 async function openWorkbook(file: StoredFile, hints: TableHints): Promise<Table> {
   const sheet = await readWorkbook(file);
   // The header can follow any number of empty rows.
@@ -186,7 +157,7 @@ async function openWorkbook(file: StoredFile, hints: TableHints): Promise<Table>
     if (head.length > HEADER_WITHIN && (typeof hints.header !== 'number' || (rows.at(-1)?.line ?? 0) >= hints.header))
       break;
   }
-  const { header, names, columns } = findHeader(head, hints);
+  const { header, skippedOrder, names, columns } = findHeader(head, hints);
   /** A date cell without date formatting holds a day count. Some workbooks count from 1904, so convert it to days since 1900. */
   const withDay = ({ line, cells }: Row): Row => ({
     line,
@@ -199,6 +170,7 @@ async function openWorkbook(file: StoredFile, hints: TableHints): Promise<Table>
     encoding: undefined,
     delimiter: undefined,
     header,
+    skippedOrder,
     names,
     columns,
     // oxlint-disable-next-line typescript/require-await -- the other formats are read from a stream

@@ -1,7 +1,8 @@
-import { brokenRule } from '../handler.ts';
+import { isPrice } from '../handler.ts';
 import { type Amount, parseAmount, toDecimal } from './amounts.ts';
 import { parameterOf, requireColumns } from './columns.ts';
 import { type StoredFile, UnreadableFileError } from './file.ts';
+import { note, type Warning } from './notes.ts';
 import { askForDates, askForDecimal, createReadings } from './readings.ts';
 import { fitCells, isEmpty, type RejectedRow, type Row, shown, textOf } from './rows.ts';
 import { openTable, type Table, type TableHints } from './table.ts';
@@ -21,12 +22,15 @@ export interface Understood {
   /** `rows` counts the non-empty data rows. `lastLine` is the last row's line number. */
   rows: number;
   lastLine: number;
-  warnings: string[];
+  /** With `order`, several rows may have the same key. */
+  keyOf: 'row' | 'order';
+  warnings: Warning[];
 }
 
 export interface FormatHints extends TableHints {
   decimal?: 'point' | 'comma';
   dates?: 'dmy' | 'mdy';
+  keyOf?: 'row' | 'order';
 }
 
 const EXAMPLES = 3;
@@ -50,6 +54,7 @@ export async function understand(
     examples: table.names.map(() => []),
     rows: 0,
     lastLine: table.header ?? 0,
+    keyOf: hints.keyOf ?? 'row',
     warnings: [],
   };
   describe(understood);
@@ -92,8 +97,7 @@ export async function understand(
     if (textOf(cells[positions.product]) === '') return 'the product is empty';
     if (isNumber) return undefined;
     if (!amount) return 'the price is not a number';
-    const isRefused =
-      amount.mark !== 'either' && brokenRule({ product: 'any', price: toDecimal(amount) }) !== undefined;
+    const isRefused = amount.mark !== 'either' && !isPrice(toDecimal(amount));
     return isRefused ? 'the price is not a positive number with at most 2 decimals' : undefined;
   }
 
@@ -122,16 +126,17 @@ export async function understand(
   const time = hints.dates === undefined ? times.undecided() : undefined;
   const questions = [...(price ? [askForDecimal(price)] : []), ...(time ? [askForDates(time)] : [])];
   if (questions.length > 0) {
-    throw new UnreadableFileError(
-      questions.map(({ reason }) => reason).join('. '),
-      questions.map(({ parameter, choices }) => ({ parameter, choices })),
-    );
+    throw new UnreadableFileError(questions.map(({ reason }) => reason).join('. '), {
+      questions: questions.map(({ parameter, choices }) => ({ parameter, choices })),
+      notes: questions.map((one) => one.note),
+    });
   }
   if (usable * 10 < understood.rows) {
     const [[fault, { line }] = ['', { line: 0 }]] = [...faults].sort((a, b) => b[1].count - a[1].count);
     throw new UnreadableFileError(
       `only ${usable} of ${understood.rows} rows can be read, so nothing was imported. Most often, ${fault}, first in line ${line}. ` +
         'Check the columns and the delimiter with dry_run=true',
+      { notes: [note('few_rows', { usable, rows: understood.rows, fault, line })] },
     );
   }
   understood.warnings = warningsOf(understood, hints, [...currencies]);
@@ -158,19 +163,30 @@ function createThousandthsCheck() {
 }
 
 /** Returns warnings about guesses that the user should check. */
-function warningsOf({ table }: Understood, hints: TableHints, currencies: [string, number][]): string[] {
-  const warnings: string[] = [];
+function warningsOf({ table }: Understood, hints: TableHints, currencies: [string, number][]): Warning[] {
+  const warnings: Warning[] = [];
+  const { header, skippedOrder: line, format } = table;
+  if (header === undefined && hints.header === undefined && format !== 'json' && format !== 'ndjson') {
+    const text = 'No line has column names, so the first row is read as an order. If it has them, add header=1.';
+    warnings.push({ text, note: note('no_header') });
+  }
+  if (line !== undefined) {
+    const text = `Line ${line} looks like an order, but only rows below the header are imported. To import it, add header=none.`;
+    warnings.push({ text, note: note('skipped_order', { line }) });
+  }
   const [first, second] = currencies;
   if (first && second) {
-    warnings.push(
-      `Prices are in more than one currency: ${first[0]} in line ${first[1]}, ${second[0]} in line ${second[1]}. ` +
-        'Only the numbers are imported.',
-    );
+    const [[one, lineOfOne], [other, lineOfOther]] = [first, second];
+    warnings.push({
+      text: `Prices are in more than one currency: ${one} in line ${lineOfOne}, ${other} in line ${lineOfOther}. Only the numbers are imported.`,
+      note: note('currencies', { one, first: lineOfOne, other, second: lineOfOther }),
+    });
   }
   for (const role of ['product', 'price'] as const) {
     const position = table.columns.positions[role] ?? 0;
-    if (hints.columns[role] === undefined && table.names[position]?.toLowerCase() !== role)
-      warnings.push(`Column ${shown(parameterOf(table.names, position))} was taken for the ${role}.`);
+    if (hints.columns[role] !== undefined || table.names[position]?.toLowerCase() === role) continue;
+    const name = shown(parameterOf(table.names, position));
+    warnings.push({ text: `Column ${name} was taken for the ${role}.`, note: note(`guessed_${role}`, { name }) });
   }
   return warnings;
 }

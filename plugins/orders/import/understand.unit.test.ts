@@ -60,7 +60,7 @@ describe('a file is read whatever program wrote it:', () => {
     const long = JSON.stringify({ product: Array(20).fill('long'.repeat(15_000)), price: 1 });
     const file = `{"orders":[\n{"product":"Tea",\n"price":12345678901234567.89},\n7,\n${long},\n\n{"product":"Mug","price":2}]}`;
     expect(await rowsOf(file)).toEqual([
-      [2, 'Tea', '12345678901234567.89'],
+      '2: price "12345678901234567.89" is too high: it must be below 10^12',
       '4: this is not a JSON object',
       '5: the object has more than 1048576 characters',
       [7, 'Mug', '2'],
@@ -133,7 +133,7 @@ describe('a file is refused as a whole, with the remedy, if', () => {
       'id,Description\n1,2\n',
       /no column "product" and "price"; it has "id", "Description".*product=Description&price=\.\.\./,
     ],
-    ['it has no header', 'Tea,2.50\nMug,3.00\n', /header=none/],
+    ['it has no header', 'Tea,2.50\nMug,3.00\n', /No line has column names.*price=%232/],
     ['a column is there twice', 'product,price,price\nTea,1,2\n', /more than one column "price".*price=%232/],
     [
       'hardly anything can be read',
@@ -211,12 +211,49 @@ describe('a total is not an order:', () => {
     ['in another language and column', 'no,product,qty,price\n1,Tea,1,1\n2,Mug,1,2\nSumme (EUR),,,3\n', [4]],
     ['without a name', 'no,product,qty,price\n1,Tea,1,1\n2,Mug,1,2\n3,Pot,1,3\n,2024,,6\n', [5]],
     ['but a product may be called that', 'product,price\nTotal,5\nTotal War,5\nTea,1\n', []],
+    ['even if it costs as much as the others', 'product,price\nTea,1\nMug,2\nTotal Recall,3\n', []],
+    ['unless the rest of its row is empty', 'no,product,price\n1,Tea,1\n2,Mug,2\n,Total January,3\n', [4]],
     ['and a last row may cost as much as the others', 'no,product,price\n1,Tea,1\n2,Mug,2\n3,Pot,3\n', []],
   ])('%s', async (_, file, lines) => {
     const rows = await rowsOf(file);
     const totals = rows.filter((row) => typeof row === 'string');
     for (const row of totals) expect(row).toMatch(total);
     expect(totals.map((row) => Number.parseInt(row))).toEqual(lines);
+  });
+});
+
+const warningsOf = async (...request: Parameters<typeof readFile>) =>
+  (await readFile(...request)).understood.warnings.map(({ note }) => note);
+
+it('a row that may be a total is imported with a warning', async () => {
+  expect(await warningsOf('product,price\nTea,1\nMug,2\nTotal January,3\n')).toEqual([
+    { code: 'possible_total', values: { name: '"Total January"', line: 4 } },
+  ]);
+});
+
+describe('an order is not mistaken for the header:', () => {
+  const byPosition = { columns: { product: '#1', price: '#2' } };
+  it.each([
+    ['the first row of a file without one', 'Tea,2\nMug,3\n', [1, 2]],
+    ['a product that is named like a column', 'Tea,2\nItem,3\nMug,4\n', [1, 2, 3]],
+    ['but unknown column names are still a header', 'What,How much\nTea,2\n', [2]],
+    ['and so are known ones below a title', 'Report,January\nproduct,price\nTea,2\n', [3]],
+  ])('%s', async (_, file, lines) => {
+    expect((await rowsOf(file, byPosition)).map((row) => row[0])).toEqual(lines);
+  });
+
+  it('a request can name a column whose name is a number', async () => {
+    expect(await rowsOf('product,2024\nTea,2\n', { columns: { price: '2024' } })).toEqual([[2, 'Tea', '2']]);
+  });
+
+  it('a warning says that the file seems to have no header', async () => {
+    expect(await warningsOf('Tea,2\nMug,3\n', byPosition)).toEqual([{ code: 'no_header', values: {} }]);
+  });
+
+  it('a warning names an order above the header', async () => {
+    expect(await warningsOf('Report\nTea,2\nproduct,price\nMug,3\n')).toEqual([
+      { code: 'skipped_order', values: { line: 2 } },
+    ]);
   });
 });
 

@@ -39,7 +39,7 @@ export async function readWorkbook(file: StoredFile): Promise<Sheet> {
   } catch (error) {
     if (error instanceof UnreadableFileError) throw error;
     const message = 'the workbook cannot be read: it may be damaged or protected by a password. Save it as CSV';
-    throw new UnreadableFileError(message, [], { cause: error });
+    throw new UnreadableFileError(message, { cause: error });
   }
 }
 

@@ -3,7 +3,8 @@ import { importTexts } from '../text/import-texts.js';
 import { byId, draw, foreignText, icon, panel } from '../../../../../apis/pages/browser/view/html.js';
 import { startPage } from '../../../../../apis/pages/browser/view/page.js';
 import { ask, whyItFailed } from '../../../../../apis/pages/browser/view/request.js';
-import { createCorrections, previewPanel } from './preview.js';
+import { corrections, DEFAULT_PARAMETERS, withChoice } from './corrections.js';
+import { previewPanel, whyRefused } from './preview.js';
 import { upload } from './request.js';
 import { createRun } from './run.js';
 
@@ -29,11 +30,12 @@ let previewing = new AbortController();
 let system = '';
 
 const run = createRun(page);
-const corrections = createCorrections(page, (parameter, value) => {
-  const others = Object.entries(parameters).filter(([name]) => name !== parameter);
-  parameters = Object.fromEntries(value === '' ? others : [...others, [parameter, value]]);
+
+/** @param {string} parameter @param {string} value */
+function correct(parameter, value) {
+  parameters = withChoice(parameters, parameter, value);
   void loadPreview();
-});
+}
 
 /** Requests a dry run of the import, and shows its preview. */
 async function loadPreview() {
@@ -51,7 +53,7 @@ async function loadPreview() {
     };
     const { accepted, refused } = await upload(file, { ...parameters, dry_run: 'true' }, { signal, onProgress });
     if (signal.aborted) return;
-    if (refused) ({ questions, message: failure, understood } = refused);
+    if (refused) [questions, understood, failure] = [refused.questions, refused.understood, whyRefused(page, refused)];
     else ({ understood } = preview = /** @type {Preview} */ (accepted));
   } catch (error) {
     if (signal.aborted) return;
@@ -66,7 +68,7 @@ async function loadPreview() {
 function choose(chosen) {
   if (!chosen || run.isBusy()) return;
   file = chosen;
-  [parameters, understood] = [{}, null];
+  [parameters, understood] = [DEFAULT_PARAMETERS, null];
   run.reset();
   void loadPreview();
 }
@@ -108,7 +110,7 @@ const filePanel = () =>
               </label>`
         }
         <p class="well fault small firm" data-tone="bad" role="alert">${failure}</p>
-        ${run.isActive() ? nothing : corrections(understood, questions)}
+        ${run.isActive() ? nothing : corrections(page, { understood, questions, parameters }, correct)}
       </div>
     `,
   );

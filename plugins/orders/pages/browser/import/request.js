@@ -2,11 +2,12 @@ import { RequestFailed } from '../../../../../apis/pages/browser/view/request.js
 
 /**
  * @import { DryRun, ImportProgress, ImportResult } from '../../../import/answers.ts'
+ * @import { Note } from '../../../import/notes.ts'
  * @typedef {ImportResult['understood']} Understood
  * @typedef {Omit<ImportResult, 'import_id'>} Result
  * @typedef {DryRun} Preview
  * @typedef {{ parameter: string, choices: string[] }} Question
- * @typedef {{ message: string, questions: Question[], understood: Understood | null }} Refusal
+ * @typedef {{ message: string, questions: Question[], notes: Note[], understood: Understood | null }} Refusal
  * @typedef {ImportProgress & { result: Result | null }} Progress
  */
 

@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { icon, panel } from '../../../../../apis/pages/browser/view/html.js';
 import { ask, mayPass, post, RequestFailed, whyItFailed } from '../../../../../apis/pages/browser/view/request.js';
-import { outcome } from './preview.js';
+import { outcome, whyRefused } from './preview.js';
 import { IMPORTS, upload } from './request.js';
 
 /** @import { ImportPage } from './preview.js' */
@@ -64,13 +64,17 @@ export function createRun(page) {
       try {
         const { accepted, refused } = await upload(file, { ...parameters, wait: 'false' }, { key, onProgress });
         // A rejection here means that the file has changed since the preview.
-        if (refused) throw new RequestFailed(400, refused.message);
+        if (refused) throw new RequestFailed(400, whyRefused(page, refused));
         progress = /** @type {Progress} */ (accepted);
-        while (progress.state === 'receiving' || progress.state === 'running') {
+        // The response to the upload has no result, even if the import has finished, as after a lost response.
+        while (!progress.result && progress.state !== 'interrupted') {
           page.draw();
           progress = /** @type {Progress} */ (await progressOf(`${IMPORTS}/${progress.import_id}`));
         }
-        if (!progress.result) throw new RequestFailed(undefined, undefined);
+        if (!progress.result) {
+          failure = text('importing.stopped');
+          return;
+        }
         result = progress.result;
         page.announce(count('importing.done', result.rows));
       } catch (error) {
