@@ -23,7 +23,7 @@ export const shopPlugin: Plugin = {
   name: 'shop',
   settings: shopSettings,
   launcher: shopLauncher,
-  routeOptions: ['isShop', 'offer', 'document', 'cancel'],
+  routeOptions: ['isShop', 'offer', 'document', 'cancel', 'cancelled'],
   web: async () => (await import('./web/shop-part.ts')).shopPart,
 };
 

@@ -26,6 +26,8 @@ declare module '../../messages/message-kind.ts' {
     document?: (messageId: string, query: Query) => Promise<{ name: string; pdf: Buffer } | Buffer | undefined>;
     /** For the demonstration: records a customer's cancellation, which the steps must check for. Resolves with false if it is too late. */
     cancel?: (messageId: string, query: Query) => Promise<boolean>;
+    /** For the demonstration: takes the IDs of a customer's jobs, and resolves with those that the customer has asked to cancel. */
+    cancelled?: (messageIds: readonly string[], query: Query) => Promise<string[]>;
   }
 }
 

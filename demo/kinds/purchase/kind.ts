@@ -14,32 +14,40 @@ import {
 } from 'order-ingestion';
 import { CURRENCY, drawInvoice, LANGUAGES, titleOfInvoice } from './invoice/invoice.ts';
 import { cancelPayment, pay, type Payment } from './payment.ts';
+import { holdStock, reclaimStock, requireStock, reserve } from './stock.ts';
 
 type Purchase = Static<typeof Purchase>;
-const Purchase = Type.Object({
-  cliente: Type.String({ minLength: 1, maxLength: 200 }),
-  itens: Type.Array(
-    Type.Object({
-      id: Type.Integer({ minimum: 1, maximum: 2 ** 31 - 1 }),
-      nome: Type.Optional(
-        Type.String({ minLength: 1, maxLength: 200, description: 'Ignored. The shop uses the name in its catalogue.' }),
-      ),
-      preco: Type.Number({ exclusiveMinimum: 0, maximum: 1_000_000 }),
-      quantidade: Type.Integer({ minimum: 1, maximum: 1_000 }),
-    }),
-    { minItems: 1, maxItems: 50 },
-  ),
-  valorTotal: Type.String({ pattern: '^[0-9]{1,10}(\\.[0-9]{1,2})?$' }),
-  data: Type.Optional(
-    Type.String({
-      format: 'date-time',
-      description: 'Ignored. The shop uses the time at which it receives the order.',
-    }),
-  ),
-  idioma: Type.Optional(
-    Type.Enum([...LANGUAGES], { description: 'Language of the invoice. By default, it follows `Accept-Language`.' }),
-  ),
-});
+const Purchase = Type.Object(
+  {
+    cliente: Type.String({ minLength: 1, maxLength: 200 }),
+    itens: Type.Array(
+      Type.Object({
+        id: Type.Integer({ minimum: 1, maximum: 2 ** 31 - 1 }),
+        nome: Type.Optional(
+          Type.String({
+            minLength: 1,
+            maxLength: 200,
+            description: 'Ignored. The shop uses the name in its catalogue.',
+          }),
+        ),
+        preco: Type.Number({ exclusiveMinimum: 0, maximum: 1_000_000 }),
+        quantidade: Type.Integer({ minimum: 1, maximum: 1_000 }),
+      }),
+      { minItems: 1, maxItems: 50 },
+    ),
+    valorTotal: Type.String({ pattern: '^[0-9]{1,10}(\\.[0-9]{1,2})?$' }),
+    data: Type.Optional(
+      Type.String({
+        format: 'date-time',
+        description: 'Ignored. The shop uses the time at which it receives the order.',
+      }),
+    ),
+    idioma: Type.Optional(
+      Type.Enum([...LANGUAGES], { description: 'Language of the invoice. By default, it follows `Accept-Language`.' }),
+    ),
+  },
+  { examples: [{ cliente: 'Maria', itens: [{ id: 1, preco: 9.9, quantidade: 2 }], valorTotal: '19.80' }] },
+);
 
 /** Converts a price to integer cents, so that sums are exact. */
 const cents = (price: number | string): number => Math.round(Number(price) * 100);
@@ -114,36 +122,36 @@ const validate: Step<Purchase> = async (order, context) => {
 };
 
 /** Resolves with the reservation's expiry time. */
-const reserveStock: Step<Purchase> = async (order, context) => {
-  const { messageId, query } = context;
-  const [reserved] = await query<{ until: Date | null }>('select reserve_stock($1, $2::int[], $3::int[]) as until', [
-    messageId,
-    order.itens.map(({ id }) => id),
-    order.itens.map(({ quantidade }) => quantidade),
-  ]);
-  return reserved?.until ?? new Ended(await rowOf(order, context, 'out_of_stock'));
-};
+const reserveStock: Step<Purchase> = async (order, context) =>
+  (await reserve(order.itens, context)) ?? new Ended(await rowOf(order, context, 'out_of_stock'));
+
+/** Resolves with the status with which a purchase must end, unless it turns out to be paid. */
+async function whyNotToCharge(context: AttemptContext): Promise<string | undefined> {
+  if ((await cancelled([context.messageId], context.query)).length > 0) return 'cancelled';
+  if (Date.now() > Date.parse(context.results.reserveStock as string)) return 'expired';
+  return (await holdStock(context)) ? undefined : 'out_of_stock';
+}
 
 const takePayment: Step<Purchase> = async (order, context) => {
-  const { messageId, results, signal, query } = context;
+  const { messageId, signal, query } = context;
   // The idempotency key is the same on every attempt, so the provider charges only once.
   const key = `${messageId}:takePayment`;
-  const isLate = Date.now() > Date.parse(results.reserveStock as string);
-  const isCancelled = (await query('select from cancellations where message_id = $1', [messageId])).length > 0;
-  const payment = isLate || isCancelled ? await cancelPayment(key, signal) : await pay(key, order.valorTotal, signal);
+  const ending = await whyNotToCharge(context);
+  // An earlier attempt may have charged without getting the response. In that case, the provider reports the payment instead of canceling it.
+  const payment = ending ? await cancelPayment(key, signal) : await pay(key, order.valorTotal, signal);
   if (payment.state === 'taken') return payment;
   if (payment.state === 'pending') {
-    if (isLate || isCancelled) throw new TransientError('the payment provider has not canceled the payment yet');
+    if (ending) throw new TransientError('the payment provider has not canceled the payment yet');
     return notYet;
   }
   await query('select release_stock($1)', [messageId]);
-  const status = payment.state === 'declined' ? 'declined' : isCancelled ? 'cancelled' : 'expired';
-  return new Ended(await rowOf(order, context, status));
+  return new Ended(await rowOf(order, context, payment.state === 'declined' ? 'declined' : (ending ?? 'expired')));
 };
 
 /** Resolves with the invoice number. Idempotent: a retry reuses the existing invoice. */
 const printInvoice: Step<Purchase> = async (order, context) => {
   const { messageId, query, results } = context;
+  await requireStock(context);
   await query(
     `insert into invoices (message_id) select $1 where not exists (select from invoices where message_id = $1)
      on conflict do nothing`,
@@ -169,16 +177,19 @@ const printInvoice: Step<Purchase> = async (order, context) => {
   return number;
 };
 
-const store: Step<Purchase> = (order, context) => {
+const store: Step<Purchase> = async (order, context) => {
+  await requireStock(context);
   const { takePayment, printInvoice } = context.results;
   return rowOf(order, context, 'paid', { payment_id: (takePayment as Payment).id, invoice: printInvoice as number });
 };
 
-const catalogue = (query: Query) =>
-  query<Record<string, unknown>>(
+async function catalogue(query: Query) {
+  await reclaimStock(query);
+  return query<Record<string, unknown>>(
     `select id, name, price::text, '${CURRENCY}' as currency, stock from catalogue order by name`,
     [],
   );
+}
 
 async function readInvoice(messageId: string, query: Query) {
   const [invoice] = await query<{ pdf: Buffer | null }>('select pdf from invoices where message_id = $1', [messageId]);
@@ -193,6 +204,11 @@ async function cancel(messageId: string, query: Query): Promise<boolean> {
   );
   if (!isPaid) await query('insert into cancellations values ($1) on conflict do nothing', [messageId]);
   return !isPaid;
+}
+
+async function cancelled(messageIds: readonly string[], query: Query): Promise<string[]> {
+  const text = 'select message_id as id from cancellations where message_id = any ($1::uuid[])';
+  return (await query<{ id: string }>(text, [messageIds])).map(({ id }) => id);
 }
 
 /**
@@ -220,8 +236,9 @@ export const purchase = defineKind({
   table: 'purchases',
   columns: ['customer', 'status', 'reason', 'total', 'payment_id', 'invoice', 'ordered_at'],
   schema: new URL('table.sql', import.meta.url),
+  migrations: new URL('migrations', import.meta.url),
   http: {
     ...{ path: '/pedido', answer: 'Pedido recebido com sucesso!', isShop: true, offer: catalogue },
-    ...{ role: 'anyone', complete, document: readInvoice, cancel, hasFailed },
+    ...{ role: 'anyone', complete, document: readInvoice, cancel, cancelled, hasFailed },
   },
 });

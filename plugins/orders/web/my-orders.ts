@@ -1,9 +1,8 @@
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { type OwnMessage, readOwnMessage, readOwnMessages, readStoredRows } from '../db/own-messages.ts';
-import type { Pool } from '../../../db/pool.ts';
 import { AttemptOutcome } from '../../../messages/attempt-record.ts';
-import { hasTable, type Kinds } from '../../../messages/message-kind.ts';
+import { hasTable } from '../../../messages/message-kind.ts';
 import { nextStep } from '../../../messages/saved-steps.ts';
 import { ApiError, errorAnswers } from '../../../apis/http/errors.ts';
 import type { HttpServer } from '../../../apis/http/http-server.ts';
@@ -24,6 +23,9 @@ const MyOrder = named('MyOrder', {
   changed_at: Time('When it last changed'),
   steps: Type.Array(Type.String(), { description: 'All steps of such an order. Empty if there is only one.' }),
   step: nullable(Type.String(), 'The next step, or the one that failed. Null if the order is finished.'),
+  cancel_requested: Type.Boolean({
+    description: 'True if you have asked to cancel it. `result` says whether that was in time.',
+  }),
   result: nullable(Type.Record(Type.String(), Type.Unknown()), 'The stored row, without its ID.'),
 });
 export type MyOrder = Static<typeof MyOrder>;
@@ -77,7 +79,7 @@ export function registerMyOrders(app: HttpServer, context: RouteContext): void {
     return onDestination(async () => {
       const found = await readOwnMessages(pool, guard.actorOf(request).name, limit + 1, after);
       const { page, next } = pageOf(found, limit, ({ messageId }) => messageId);
-      return { as_of: new Date().toISOString(), orders: await withResults(pool, kinds, page), next };
+      return { as_of: new Date().toISOString(), orders: await withResults(context, page), next };
     });
   });
 
@@ -90,7 +92,7 @@ export function registerMyOrders(app: HttpServer, context: RouteContext): void {
   app.get('/v0/my-orders/:message_id', { onRequest, schema: detailsSchema }, async (request) => {
     const own = await ownOrder(request);
     const [[order], records] = await Promise.all([
-      onDestination(() => withResults(pool, kinds, [own])),
+      onDestination(() => withResults(context, [own])),
       readHistory(attemptLog, own.messageId, logger),
     ]);
     const attempts = records?.map(({ step = null, outcome, processed_at: at }) => ({ step, outcome, at })) ?? null;
@@ -147,13 +149,17 @@ export function registerMyOrders(app: HttpServer, context: RouteContext): void {
   });
 }
 
-async function withResults(pool: Pool, kinds: Kinds, messages: readonly OwnMessage[]): Promise<MyOrder[]> {
+async function withResults({ pool, kinds, query }: RouteContext, messages: readonly OwnMessage[]): Promise<MyOrder[]> {
+  const cancelled = new Set<string>();
   const results = new Map<string, Record<string, unknown>>();
   for (const kind of kinds.values()) {
+    const own = messages.filter((message) => kinds.get(message.kind) === kind);
+    if (own.length === 0) continue;
+    const ids = own.map(({ messageId }) => messageId);
+    for (const id of (await query((run) => kind.http?.cancelled?.(ids, run))) ?? []) cancelled.add(id);
     if (!hasTable(kind) || kind.hasNoMessageId) continue;
-    const stored = messages.filter((message) => kinds.get(message.kind) === kind && message.state === 'stored');
-    const ids = stored.map(({ messageId }) => messageId);
-    for (const [id, row] of await readStoredRows(pool, kind, ids)) results.set(id, row);
+    const stored = own.filter(({ state }) => state === 'stored').map(({ messageId }) => messageId);
+    for (const [id, row] of await readStoredRows(pool, kind, stored)) results.set(id, row);
   }
   return messages.map(({ cameAt, progress, ...message }) => {
     const steps = kinds.get(message.kind)?.steps ?? [];
@@ -162,6 +168,7 @@ async function withResults(pool: Pool, kinds: Kinds, messages: readonly OwnMessa
       ordered_at: cameAt.toISOString(),
       steps: [...steps],
       step: message.state === 'stored' ? null : (nextStep(kinds.get(message.kind), progress?.results) ?? null),
+      cancel_requested: cancelled.has(message.messageId),
       result: results.get(message.messageId) ?? null,
     };
   });

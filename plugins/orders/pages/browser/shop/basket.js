@@ -1,4 +1,5 @@
 import { html, nothing } from 'lit-html';
+import { live } from 'lit-html/directives/live.js';
 import { repeat } from 'lit-html/directives/repeat.js';
 import {
   bones,
@@ -19,6 +20,7 @@ import { mark } from '../view/mark.js';
 /** @import { shopTexts } from '../text/shop-texts.js' */
 /** @typedef {ReturnType<typeof withSession<Page<typeof texts & typeof shopTexts>>>} Shop */
 /** @typedef {{ id: number, name: string, price: string, stock: number }} ForSale */
+/** @typedef {ForSale & { quantity: number }} Line */
 
 /** The path that lists the products and accepts orders. */
 const path = document.body.dataset.path ?? '';
@@ -87,12 +89,15 @@ const MAX = 1_000;
 /** Converts a price to cents, so that sums are exact. @param {string} price */
 const cents = (price) => Math.round(Number(price) * 100);
 
-/** Reads the saved cart and ignores anything invalid. @returns {Map<number, number>} */
+/** @param {number} value */
+const isQuantity = (value) => Number.isSafeInteger(value) && value > 0;
+
+/** Reads the saved cart and ignores anything invalid. @returns {Map<number, string>} */
 function keptBasket() {
   try {
     const read = /** @type {unknown} */ (JSON.parse(recall('basket') ?? '[]'));
     const kept = /** @type {[number, number][]} */ (read);
-    return new Map(kept.filter((entry) => entry.every(Number.isInteger)));
+    return new Map(kept.filter((entry) => entry.every(isQuantity)).map(([id, quantity]) => [id, String(quantity)]));
   } catch {
     return new Map();
   }
@@ -101,31 +106,53 @@ function keptBasket() {
 /** @param {Shop} page @param {ReturnType<typeof createCatalogue>} catalogue @param {() => void} onStarted */
 export function createBasket(page, catalogue, onStarted) {
   const { text, count } = page.text;
-  /** Keyed by product ID. */
+  /** The quantities as they were typed, by product ID. We never correct one, because the customer might not notice. */
   const quantities = keptBasket();
   let isSending = false;
   let failure = '';
 
-  /** @param {number} id @param {number} quantity */
-  function put(id, quantity) {
-    if (quantity > 0) quantities.set(id, Math.min(quantity, MAX));
-    else quantities.delete(id);
+  /** Returns 0 unless the product has a valid quantity. @param {number} id */
+  function quantityOf(id) {
+    const quantity = Number(quantities.get(id));
+    return isQuantity(quantity) ? quantity : 0;
+  }
+
+  /** @param {number} id @param {string | undefined} typed undefined removes the product */
+  function put(id, typed) {
+    if (typed === undefined) quantities.delete(id);
+    else quantities.set(id, typed);
     failure = '';
-    remember('basket', JSON.stringify([...quantities]));
+    remember('basket', JSON.stringify([...quantities.keys()].map((one) => [one, quantityOf(one)])));
     page.draw();
+  }
+
+  /** @param {number} id @param {number} more */
+  function change(id, more) {
+    const quantity = quantityOf(id) + more;
+    put(id, quantity > 0 ? String(quantity) : undefined);
+  }
+
+  /** Says why a line cannot be ordered, or returns an empty text. @param {Line} line */
+  function faultOf({ stock, quantity }) {
+    if (stock === 0) return text('catalogue.none');
+    if (quantity === 0) return text('basket.invalid');
+    if (quantity > stock) return count('basket.too-many', stock);
+    return quantity > MAX ? count('basket.limit', MAX) : '';
   }
 
   /** The cart items that are still for sale, at current prices. */
   const lines = () =>
-    [...quantities].flatMap(([id, quantity]) => {
+    [...quantities.keys()].flatMap((id) => {
       const product = catalogue.find(id);
-      return product ? [{ ...product, quantity }] : [];
+      return product ? [{ ...product, quantity: quantityOf(id) }] : [];
     });
   const total = () => (lines().reduce((sum, { price, quantity }) => sum + cents(price) * quantity, 0) / 100).toFixed(2);
 
   async function buy() {
     if (isSending) return;
-    if (lines().some(({ stock, quantity }) => quantity > stock)) {
+    // We order what the cart shows now, even if a price changes while the customer logs in.
+    const [ordered, valorTotal] = [lines(), total()];
+    if (ordered.some(faultOf)) {
       failure = text('basket.fix');
       page.draw();
       return;
@@ -138,13 +165,12 @@ export function createBasket(page, catalogue, onStarted) {
       // Reuse the key until the order is confirmed, so that a lost response cannot cause a duplicate order.
       const key = recall(ORDER_KEY) || `${new Date().toISOString()} ${Math.random()}`;
       remember(ORDER_KEY, key);
-      const ordered = lines();
       const body = {
         cliente: page.session.current()?.name ?? '',
         itens: ordered.map(({ id, name, price, quantity }) => ({
           ...{ id, nome: name, preco: Number(price), quantidade: quantity },
         })),
-        valorTotal: total(),
+        valorTotal,
         data: key.split(' ')[0],
       };
       const answer = await page.withLogin(() => post(path, body, { 'idempotency-key': key }));
@@ -156,7 +182,7 @@ export function createBasket(page, catalogue, onStarted) {
         return;
       }
       // Remove only what was ordered, because items may have been added during the request.
-      for (const { id, quantity } of ordered) put(id, (quantities.get(id) ?? 0) - quantity);
+      for (const { id, quantity } of ordered) change(id, -quantity);
       page.announce(text('basket.ordered'));
       onStarted();
     } catch (error) {
@@ -174,30 +200,35 @@ export function createBasket(page, catalogue, onStarted) {
     }
   }
 
-  /** @param {ForSale & { quantity: number }} line */
-  const line = ({ id, name, price, stock, quantity }) => html`
-    <li class="entry basket-line">
-      <span>${foreignText(name)}</span>
-      <input
-        type="number"
-        min="1"
-        max=${Math.max(1, Math.min(stock, MAX))}
-        aria-label=${text('basket.quantity', { product: name })}
-        .value=${String(quantity)}
-        @change=${withValue((value) => put(id, Math.min(Math.trunc(Number(value)), Math.max(1, stock))))}
-      />
-      <span>${page.formats.price(((cents(price) * quantity) / 100).toFixed(2))}</span>
-      ${iconButton('trash', text('basket.remove', { product: name }), () => put(id, 0))}
-      ${quantity > stock ? html`<p class="small">${stock > 0 ? count('basket.too-many', stock) : text('catalogue.none')}</p>` : nothing}
-    </li>
-  `;
+  /** @param {Line} one */
+  function line(one) {
+    const { id, name, price, stock, quantity } = one;
+    const fault = faultOf(one);
+    return html`
+      <li class="entry basket-line">
+        <span>${foreignText(name)}</span>
+        <input
+          type="number"
+          min="1"
+          max=${Math.max(1, Math.min(stock, MAX))}
+          aria-label=${text('basket.quantity', { product: name })}
+          aria-invalid=${fault ? 'true' : nothing}
+          aria-describedby=${fault ? `fault-${id}` : nothing}
+          .value=${live(quantities.get(id))}
+          @input=${withValue((typed) => put(id, typed))}
+        />
+        <span>${page.formats.price(((cents(price) * quantity) / 100).toFixed(2))}</span>
+        ${iconButton('trash', text('basket.remove', { product: name }), () => put(id, undefined))}
+        ${fault ? html`<p class="fault small firm" id="fault-${id}">${fault}</p>` : nothing}
+      </li>
+    `;
+  }
 
   return {
-    /** @param {number} id */
-    quantityOf: (id) => quantities.get(id) ?? 0,
+    quantityOf,
     /** @param {ForSale} product */
     add({ id, name }) {
-      put(id, (quantities.get(id) ?? 0) + 1);
+      change(id, 1);
       page.announce(text('basket.added', { product: name }));
     },
     view() {

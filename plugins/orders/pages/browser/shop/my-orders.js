@@ -11,6 +11,21 @@ import { ask, post, saveFile } from '../../../../../apis/pages/browser/view/requ
 const BUSY = 500;
 const QUIET = 10_000;
 
+/** How many orders the list shows at first, and how many it adds on request. */
+const PAGE = 20;
+
+/** Reads the newest orders page by page, so that older ones stay up to date, too. @param {number} pages @param {AbortSignal} signal */
+async function readOrders(pages, signal) {
+  const read = async (/** @type {string | undefined} */ after) =>
+    /** @type {MyOrderPage} */ (await ask('/v0/my-orders', { limit: String(PAGE), after }, signal));
+  let all = await read(undefined);
+  for (let done = 1; done < pages && all.next !== null; done += 1) {
+    const older = await read(all.next);
+    all = { ...older, orders: [...all.orders, ...older.orders] };
+  }
+  return all;
+}
+
 /** Returns the status to display: that of a stored order's result, such as `paid`, or else the message state. @param {MyOrder} order */
 const statusOf = ({ state, result }) => {
   if (state !== 'stored') return state;
@@ -22,14 +37,17 @@ export function createMyOrders(page) {
   const { text, known } = page.text;
   /** @type {MyOrder[] | undefined} */
   let orders;
+  let pages = 1;
+  let hasOlder = false;
 
   const poll = createPoll(page, {
-    read: async (signal) => /** @type {MyOrderPage} */ (await ask('/v0/my-orders', { limit: '20' }, signal)),
+    read: (signal) => readOrders(pages, signal),
     every: () => (orders?.some(({ state }) => state === 'waiting') ? BUSY : QUIET),
     onAnswer(answer) {
       page.clock.saw(answer.as_of);
       announceEnded(answer.orders);
       orders = answer.orders;
+      hasOlder = answer.next !== null;
     },
     onFailure(status) {
       if (status === 401) page.session.forget();
@@ -53,11 +71,13 @@ export function createMyOrders(page) {
     poll.now();
   }
 
-  /** Orders whose cancellation was requested. @type {Set<string>} */
-  const cancelled = new Set();
+  function showOlder() {
+    pages += 1;
+    poll.now();
+  }
 
   /** @param {string} id */
-  const cancel = (id) => void run(() => post(`/v0/my-orders/${id}/cancel`).then(() => cancelled.add(id)));
+  const cancel = (id) => void run(() => post(`/v0/my-orders/${id}/cancel`));
 
   /** @param {string} id @param {unknown} number */
   const saveInvoice = (id, number) =>
@@ -78,8 +98,15 @@ export function createMyOrders(page) {
   }
 
   /** @param {string} label @param {() => void} run */
-  const button = (label, run, isOff = false) =>
-    html`<button type="button" class="button is-small" ?disabled=${isOff} @click=${run}>${label}</button>`;
+  const button = (label, run) => html`<button type="button" class="button is-small" @click=${run}>${label}</button>`;
+
+  /** Says what has become of the customer's request to cancel. @param {MyOrder} order */
+  function cancellation(order) {
+    const isPaid = statusOf(order) === 'paid' || ['printInvoice', 'store'].includes(order.step ?? '');
+    if (isPaid) return text('mine.cancel.late');
+    if (order.state === 'waiting') return text('mine.cancelling');
+    return text(order.state === 'dead' ? 'mine.cancel.pending' : 'mine.cancel.asked');
+  }
 
   /** @param {MyOrder} one */
   function row(one) {
@@ -87,9 +114,10 @@ export function createMyOrders(page) {
     const status = statusOf(one);
     const isDone = status === 'paid' || status === 'stored';
     const outcome = isDone ? 'succeeded' : state === 'waiting' || state === 'dead' ? state : 'ended';
-    const isCancelled = cancelled.has(id);
     const canCancel =
-      ['waiting', 'dead'].includes(state) && ['validate', 'reserveStock', 'takePayment'].includes(step ?? '');
+      !one.cancel_requested &&
+      ['waiting', 'dead'].includes(state) &&
+      ['validate', 'reserveStock', 'takePayment'].includes(step ?? '');
     return html`<li class="my-order entry" data-outcome=${outcome} data-status=${status}>
       <p class="cluster" data-outcome=${outcome}>
         ${icon(outcome)} <strong>${foreignText(title ?? '')}</strong>
@@ -98,10 +126,12 @@ export function createMyOrders(page) {
       <p>
         <span class="toned firm">${inWords(status)}</span>
         ${state === 'stored' && !isDone ? text('mine.not-charged') : nothing}
+        ${state === 'discarded' ? text('mine.refund') : nothing}
         ${status === 'paid' ? page.formats.price(Number(result?.total).toFixed(2)) : nothing}
       </p>
+      ${one.cancel_requested && status !== 'cancelled' ? html`<p class="small">${cancellation(one)}</p>` : nothing}
       ${state === 'stored' || one.steps.length === 0 ? nothing : stepList(one)}
-      ${canCancel ? button(text(isCancelled ? 'mine.cancelling' : 'mine.cancel'), () => cancel(id), isCancelled) : nothing}
+      ${canCancel ? button(text('mine.cancel'), () => cancel(id)) : nothing}
       ${result?.invoice ? button(text('mine.invoice'), () => saveInvoice(id, result.invoice)) : nothing}
     </li>`;
   }
@@ -111,8 +141,9 @@ export function createMyOrders(page) {
       return html`<button type="button" class="link" @click=${() => page.askLogin()}>${text('mine.log-in')}</button>`;
     if (orders?.length === 0) return html`<p class="panel-state note">${text('mine.none')}</p>`;
     return html`<ul class="list">
-      ${repeat(orders ?? [], ({ message_id: id }) => id, row)}
-    </ul>`;
+        ${repeat(orders ?? [], ({ message_id: id }) => id, row)}
+      </ul>
+      ${hasOlder ? button(text('mine.older'), showOlder) : nothing}`;
   }
 
   function now() {
@@ -120,7 +151,7 @@ export function createMyOrders(page) {
     else poll.stop();
   }
   page.session.onChange(() => {
-    orders = undefined;
+    [orders, pages, hasOlder] = [undefined, 1, false];
     page.draw();
     now();
   });
