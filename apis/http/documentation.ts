@@ -12,6 +12,8 @@ export interface ApiDescription {
   description: string;
   version: string;
   tags: { name: string; description: string }[];
+  /** The bodies of `POST` requests, by path. Without one, Swagger UI makes up a body with all optional fields, which most routes refuse. */
+  examples?: Record<string, object> | undefined;
   /** Swagger UI prompts for these credentials and sends them with every request. */
   securitySchemes?: Record<string, { type: 'http'; scheme: 'bearer'; bearerFormat: string }>;
 }
@@ -32,6 +34,7 @@ export async function registerDocumentation(app: FastifyInstance, api: ApiDescri
     transformObject: (document) => {
       if (!('openapiObject' in document)) return document.swaggerObject;
       markOptional(document.openapiObject);
+      addExamples(document.openapiObject, api);
       return document.openapiObject;
     },
   });
@@ -114,6 +117,14 @@ function markOptional(document: { paths?: object }): void {
   for (const operations of Object.values(document.paths ?? {}) as Record<string, Operation>[])
     for (const { parameters = [] } of Object.values(operations))
       for (const parameter of parameters) if ('default' in (parameter.schema ?? {})) parameter.required = false;
+}
+
+function addExamples(document: { paths?: object }, { examples = {} }: ApiDescription): void {
+  type Paths = Record<string, { post?: { requestBody?: { content: Record<string, { example?: object }> } } }>;
+  for (const [path, example] of Object.entries(examples)) {
+    const json = (document.paths as Paths | undefined)?.[path]?.post?.requestBody?.content['application/json'];
+    if (json) json.example ??= example;
+  }
 }
 
 /** Adds an `operationId` and the common error responses to every route registered after this call. */

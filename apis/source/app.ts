@@ -22,6 +22,7 @@ export async function createApp(
       title: `Source system ${system}`,
       description: api.description,
       version: '0',
+      examples: api.examples,
       tags: [
         ...api.tags,
         { name: 'process', description: 'Publishing the rows.' },

@@ -48,7 +48,7 @@ export type OpenSource = (
 ) => Source;
 
 /** The routes and fields that a source adds to the common API. */
-export interface OwnApi extends Pick<ApiDescription, 'description' | 'tags'> {
+export interface OwnApi extends Pick<ApiDescription, 'description' | 'tags' | 'examples'> {
   routes: (app: HttpServer, services: SourceServices) => Promise<void> | void;
   /** Overrides fields in the `GET /v0/process` response. */
   status?: { fields: TProperties; read: () => Promise<object> };

@@ -38,6 +38,7 @@ import { registerScheduled } from './scheduler/scheduled.ts';
 import { registerKeyedSchedules } from './scheduler/keyed-schedules.ts';
 import { registerSchedules } from './scheduler/schedules.ts';
 import { registerHistory } from './history.ts';
+import { examplesFor } from './examples.ts';
 
 const USES_DESTINATION = /^(POST|PUT|PATCH|DELETE) |\/v0\//;
 const SHOWS_CONTENT =
@@ -70,6 +71,7 @@ export async function createApp(
       description:
         'Shows what happened to each message. The page is at `/`, the live feed at `/ws` (see docs/events.md#live-feed).',
       version: '0',
+      examples: examplesFor(services.kinds),
       tags: [
         {
           name: 'messages',

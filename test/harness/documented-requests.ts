@@ -20,7 +20,7 @@ interface Operation {
   summary?: string;
   responses: Responses;
   parameters?: { in: string; name: string; required?: boolean; schema: JsonSchema }[];
-  requestBody?: { content: Record<string, { schema: JsonSchema }> };
+  requestBody?: { content: Record<string, { schema: JsonSchema; example?: unknown }> };
 }
 /** The parts of an OpenAPI document that tests use. */
 export interface ApiDocument {

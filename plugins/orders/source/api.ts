@@ -20,6 +20,22 @@ const STATUS = {
   finished_imports: Type.Array(ImportProgress, { description: 'The latest imports that have finished.' }),
 };
 
+const table = 'public.orders';
+/** One for each column that is compared: the product, the price, the security check and the time. */
+const forms = ['text', 'number', 'text', 'time'];
+const keys = [['1', '2026-01-16 17:51:41+00']];
+const EXAMPLES = {
+  '/v0/verify/tables': {},
+  '/v0/verify/hash': { table, forms, after: null, up_to: null, limit: 1_000 },
+  '/v0/verify/list': { table, forms, after: null, up_to: keys[0] },
+  '/v0/verify/find': { table, forms, keys },
+  '/v0/verify/inspect': { table, forms, keys },
+  '/v0/verify/publish': { table, keys },
+  '/v0/verify/backlog': { table },
+  '/v0/verify/samples': {},
+  '/v0/verify/recount': { table },
+};
+
 interface Parts {
   imports: Imports;
   redis: RunLease;
@@ -32,6 +48,7 @@ export const ordersApi = ({ imports, redis, metrics }: Parts): OwnApi => ({
     'Owns a table of orders and publishes its rows to RabbitMQ, whenever they are inserted, changed or deleted. ' +
     'The page at [/import](/import) imports files.',
   tags: [{ name: 'orders', description: 'The rows of the source.' }],
+  examples: EXAMPLES,
   revealsColumns: true,
   async routes(app, services) {
     // Use a separate scope, so that compression applies only to the page.
