@@ -1,5 +1,5 @@
 // Says in advance whether every edit of a dead job would be refused, so that pages don't offer one.
-import Type, { type Static } from 'typebox';
+import Type from 'typebox';
 import { type Edit, findDuplicate } from '../../../db/destination/dead-letters/commands.ts';
 import { isDatabaseError } from '../../../db/errors.ts';
 import type { Pool } from '../../../db/pool.ts';
@@ -9,19 +9,18 @@ import type { KeptMessage } from '../../../messages/message.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { bodyOf } from '../requests.ts';
 
-export const NotEditable = Type.Enum(['STEPS_DONE', 'NO_HANDLER', 'LETTER_IS_COPY', 'ORDER_STORED'], {
+type Code = 'STEPS_DONE' | 'NO_HANDLER' | 'LETTER_IS_COPY' | 'ORDER_STORED';
+
+export const NotEditable = Type.Unsafe<Code>({
+  type: 'string',
   description:
-    'Only set for a dead job that cannot be edited: some of its steps are finished, the config lacks its kind, it is a copy of ' +
-    'another message, or another message has stored its row.',
+    'A code that says why a dead job cannot be edited: some of its steps are finished, the config lacks its kind, it is a copy of ' +
+    'another message, or another message has stored its row. Missing otherwise.',
 });
 
 type Job = Pick<KeptMessage, 'messageId' | 'kind' | 'body' | 'progress'>;
 
-export async function whyNotEditable(
-  pool: Pool,
-  kinds: Kinds,
-  job: Job,
-): Promise<Static<typeof NotEditable> | undefined> {
+export async function whyNotEditable(pool: Pool, kinds: Kinds, job: Job): Promise<Code | undefined> {
   if (job.progress) return 'STEPS_DONE';
   const kind = kinds.get(job.kind);
   if (!kind) return 'NO_HANDLER';
