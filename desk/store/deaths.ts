@@ -35,6 +35,12 @@ const WIDTHS = [
 
 const IS_DEAD = `died_in = $2 and died_at is not null and state = 'dead'`;
 
+/** We may read a letter long after it has died, so its `first_seen_at` only stands in if its deaths have been erased. */
+const firstDeaths = (condition: string) => `(
+  select coalesce(d.died_at, m.first_seen_at) as died_at
+    from (select message_id, first_seen_at from ingestion.messages where ${condition} and died_in = $2) m
+    left join ingestion.letter_deaths d on d.message_id = m.message_id and d.cycle = 0) letters`;
+
 /** The bars reach from just before the oldest dead or retrying letter, or else from a day ago, until now. */
 export async function readDeaths(
   pool: Pool,
@@ -43,7 +49,7 @@ export async function readDeaths(
 ): Promise<{ seconds: number; bars: Bar[]; deploys: number[] }> {
   const oldest = `least(
     (select min(died_at) from ingestion.messages where ${IS_DEAD}),
-    (select min(first_seen_at) from ingestion.messages where ${IS_RETRYING} and died_in = $2))`;
+    (select min(died_at) from ${firstDeaths(IS_RETRYING)}))`;
   const ofRange = `select ${epochOf('now()')} as now, ${epochOf(`coalesce(${oldest}, now() - interval '1 day')`)} as first`;
   const [{ now, first } = { now: 0, first: 0 }] = await rowsOf<Record<'now' | 'first', number>>(pool, ofRange, [
     kinds,
@@ -60,10 +66,10 @@ export async function readDeaths(
     pool,
     `select 'dead' as series, ${barOf('died_at')} as bar, count(*)::int as letters from ingestion.messages where ${IS_DEAD} group by 2
       union all
-     select 'retrying', ${barOf('first_seen_at')}, count(*)::int from ingestion.messages where ${IS_RETRYING} and died_in = $2 group by 2
+     select 'retrying', ${barOf('died_at')}, count(*)::int from ${firstDeaths(IS_RETRYING)} group by 2
       union all
-     select 'recovered', ${barOf('first_seen_at')}, count(*)::int from ingestion.messages
-      where ${IS_RECOVERED} and died_in = $2 and coalesce(due_at, changed_at) >= ${timeOf('$3')} group by 2`,
+     select 'recovered', ${barOf('died_at')}, count(*)::int
+       from ${firstDeaths(`${IS_RECOVERED} and coalesce(due_at, changed_at) >= ${timeOf('$3')}`)} group by 2`,
     [kinds, queue, start, width],
   );
   const bars = Array.from({ length: MAX_BARS }, (_, n): Bar => ({

@@ -2,6 +2,7 @@ import { causeOf } from '../../../messages/cause.ts';
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts';
 import { LAST_ID, type Pool, rowsOf } from '../../pool.ts';
+import { FIRST_DIED_AT } from '../messages/letter-transitions.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { WHY_NOT_CORRECTED } from './corrections.ts';
@@ -82,9 +83,11 @@ export interface LetterPlace {
   messageId: string;
 }
 
+const SHOWN_DIED_AT = `coalesce(m.died_at, ${FIRST_DIED_AT})`;
+
 const COLUMNS = `m.message_id as "messageId", ${STATE} as state, m.source, m.kind, ${REASON} as reason, m.error_kind as "errorKind",
   m.error_message as "errorMessage", m.cause_key as "causeKey", m.title, m.cycle, m.attempt, m.died_in as queue, m.died_of as death,
-  m.first_seen_at as "firstSeenAt", ${DIED_AT} as "diedAt", (extract(epoch from ${DIED_AT}) * 1000000)::bigint::text as died,
+  m.first_seen_at as "firstSeenAt", ${SHOWN_DIED_AT} as "diedAt", (extract(epoch from ${DIED_AT}) * 1000000)::bigint::text as died,
   ${LETTER_FACTS} as facts, ${WHY_NOT_CORRECTED} as "notCorrected"`;
 
 /** Like `rowsOf`, for a query of `COLUMNS`. Only the letters of other programs get a queue. */
@@ -209,7 +212,7 @@ export async function countByQueue(pool: Pool, causeKeys: readonly string[], sel
 async function describeGroup(pool: Pool, group: CountedGroup, selection: Selection): Promise<LetterGroup | undefined> {
   const condition = conditionOf(narrowed(selection, { cause_key: group.causeKey }), 1);
   const end = (sort: 'asc' | 'desc') => `(${firstLetters(condition, { sort, limit: '1' })})`;
-  const text = `select ${COLUMNS}, f.died_at as "firstDiedAt"
+  const text = `select ${COLUMNS}, (select ${SHOWN_DIED_AT} from ingestion.messages m where m.message_id = f.message_id) as "firstDiedAt"
                   from ${end('desc')} l join ingestion.messages m using (message_id), ${end('asc')} f`;
   const [last] = await readRows<DeadLetterRow & { firstDiedAt: Date }>(pool, text, condition.values);
   return (

@@ -3,6 +3,7 @@
 import type { Where } from '../../../messages/fields/where.ts';
 import type { DeadLetterReason } from '../../../messages/message.ts';
 import { withoutUndefined } from '../../../runtime/options.ts';
+import { FIRST_DIED_AT } from '../messages/letter-transitions.ts';
 import { type Fate, fateOf } from './fates.ts';
 import { IS_KNOWN } from './known.ts';
 import type { Scope } from './scope.ts';
@@ -14,7 +15,7 @@ export type SelectedStates = LetterState | 'dead_or_retrying' | 'any';
 /** SQL condition on `messages m`. It can use the index `letters_retrying`. */
 export const IS_RETRYING_LETTER = `m.died_in is not null and m.state = 'waiting' and m.operation is null`;
 
-// These are SQL for a selected row of `messages m`. A retrying letter counts at its first death, so that it keeps its place in a list.
+// These are SQL for a selected row of `messages m`. A retrying letter is sorted by when we first read it, so that it keeps its place in a list.
 export const STATE = `case m.state when 'waiting' then 'retrying' else m.state end`;
 export const DIED_AT = 'coalesce(m.died_at, m.first_seen_at)';
 export const REASON = `coalesce(m.reason, 'attempts_exhausted')`;
@@ -111,13 +112,20 @@ export const hasTitle = (words: string): string =>
 /** The letters of some states, which have their own indexes. `time` is the column by which those are sorted. */
 interface Part {
   sql: string;
+  /** An index sorts the letters by `time`. A period selects them by `diedAt`. */
   time: string;
+  diedAt: string;
   reason: string;
 }
 
-const ENDED: Part = { sql: 'm.died_at is not null', time: 'm.died_at', reason: 'm.reason' };
+const ENDED: Part = { sql: 'm.died_at is not null', time: 'm.died_at', diedAt: 'm.died_at', reason: 'm.reason' };
 const DEAD: Part = { ...ENDED, sql: `${ENDED.sql} and m.state = 'dead'` };
-const RETRYING: Part = { sql: IS_RETRYING_LETTER, time: 'm.first_seen_at', reason: `'attempts_exhausted'` };
+const RETRYING: Part = {
+  sql: IS_RETRYING_LETTER,
+  time: 'm.first_seen_at',
+  diedAt: FIRST_DIED_AT,
+  reason: `'attempts_exhausted'`,
+};
 const PARTS: Record<SelectedStates, Part[]> = {
   dead: [DEAD],
   discarded: [{ ...ENDED, sql: `${ENDED.sql} and m.state = 'discarded'` }],
@@ -147,8 +155,8 @@ const CONDITIONS: Record<Field, (value: string, filter: DeadLetterFilter, part: 
   reason: (value, _, { reason }) => `${reason} = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
   product: hasTitle,
-  died_from: (value, _, { time }) => `${time} >= ${value}::timestamptz`,
-  died_before: (value, _, { time }) => `${time} < ${value}::timestamptz`,
+  died_from: (value, _, { diedAt }) => `${diedAt} >= ${value}::timestamptz`,
+  died_before: (value, _, { diedAt }) => `${diedAt} < ${value}::timestamptz`,
 };
 
 const COUNTS = {

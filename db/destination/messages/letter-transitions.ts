@@ -8,6 +8,10 @@ import { cleared, copied, type Identified, type Transition } from './change.ts';
 import { DIED, ERROR } from './columns.ts';
 import { ANY_STATE, AT_POSITION, CYCLE_AND_ATTEMPT } from './transition-parts.ts';
 
+/** SQL for when the letter in `messages m` first died. We may have read it much later, at `first_seen_at`. */
+export const FIRST_DIED_AT = `least(m.first_seen_at,
+  (select d.died_at from ingestion.letter_deaths d where d.message_id = m.message_id and d.cycle = 0))`;
+
 /** This describes a letter's death, with all texts masked. */
 export interface LetterDeath {
   error: Failure;
@@ -105,7 +109,7 @@ export const endRetries: Transition = {
   from: ['waiting'],
   to: 'dead',
   where: 'm.died_in is not null and m.operation is null',
-  set: { reason: `'attempts_exhausted'`, died_at: 'm.first_seen_at' },
+  set: { reason: `'attempts_exhausted'`, died_at: FIRST_DIED_AT },
   notifies: false,
 };
 
