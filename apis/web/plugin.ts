@@ -69,7 +69,7 @@ export interface QueueFacts {
 export interface ReceivingSource {
   source: string;
   by: 'webhook' | 'queue';
-  queue?: { name: string; inspect: QueueInspector; sendsBack?: boolean };
+  queue?: { name: string; url?: string | undefined; inspect: QueueInspector; sendsBack?: boolean };
 }
 
 export type FeedContext = Audience & Pick<Services, 'pool' | 'maxAttempts'> & Pick<Task, 'isIdle'>;

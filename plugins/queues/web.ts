@@ -8,6 +8,10 @@ export const queuesPart: WebPart = {
     queuesOf(kinds, 'handler').map(({ kind, queue }) => ({
       source: queue.source,
       by: 'queue',
-      queue: { name: realName({ prefix: '' }, queue.name), inspect: inspectorOfNamedQueue(kinds, kind) },
+      queue: {
+        name: realName({ prefix: '' }, queue.name),
+        url: queue.url,
+        inspect: inspectorOfNamedQueue(kinds, kind),
+      },
     })),
 };

@@ -13,13 +13,17 @@ import { type Name, realName } from '../topology.ts';
 import { splitUrls } from '../../runtime/configuration.ts';
 import { type ForeignQueue, type Place, purposeOf, type ReadQueue } from './queue.ts';
 
+const hostsOf = (urls: string) => splitUrls(urls).map((one) => new URL(one).host);
+
+/** Whether a queue with this `url` is on the broker of `RABBITMQ_URL`. */
+export const isOurBroker = (url: string | undefined, rabbitmq: Pick<BrokerSettings, 'url'>): boolean =>
+  url === undefined || hostsOf(url).some((host) => hostsOf(rabbitmq.url).includes(host));
+
 /** If the queue is on another broker, this assumes the default management port. */
 function managementOfBroker(url: string | undefined, rabbitmq: BrokerSettings): Management {
   const { management } = rabbitmq.replication;
   if (url === undefined) return management;
-  const hostsOf = (urls: string) => splitUrls(urls).map((one) => new URL(one).host);
-  const isOurBroker = hostsOf(url).some((host) => hostsOf(rabbitmq.url).includes(host));
-  if (!isOurBroker) return managementOf(url, '');
+  if (!isOurBroker(url, rabbitmq)) return managementOf(url, '');
   return management.forUrl?.(url) ?? management;
 }
 

@@ -21,8 +21,11 @@ export type QueueNotice =
 /** If a survey takes longer than this many milliseconds, the previous one is used. */
 const SURVEY_TIMEOUT = 2_000;
 
-export const viewOf = async (surveyor: Surveyor): Promise<View> =>
-  (await inTime(surveyor.read(), responseTimeout(SURVEY_TIMEOUT))) ?? surveyor.last();
+/** A failed survey is not reused, because it would blame the management API once the broker is back from an outage. */
+export async function viewOf(surveyor: Surveyor): Promise<View> {
+  const reuseFor = surveyor.last().error === undefined ? undefined : 0;
+  return (await inTime(surveyor.read(undefined, reuseFor), responseTimeout(SURVEY_TIMEOUT))) ?? surveyor.last();
+}
 
 export const reportOf = (backlog: number | undefined, hazards: Hazard[]): QueueReport =>
   obstacleIn(hazards)?.verdict === 'refuse'

@@ -3,8 +3,13 @@
 import Type, { type Static } from 'typebox';
 import { readReceivedBalance, type ReceivedBook } from '../../../db/destination/totals.ts';
 import { MAX_IGNORED_TYPES } from '../../../messages/ignored.ts';
+import { brokerOf } from '../../../rabbitmq/declare.ts';
+import { isOurBroker } from '../../../rabbitmq/foreign/inspect.ts';
+import { isBrokerRunning } from '../../../rabbitmq/outage.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
+import { readConfiguration } from '../../../runtime/configuration.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
+import { rabbitmqSettings } from '../../../runtime/settings.ts';
 import { onScrape, type WebMetrics } from '../metrics.ts';
 import type { QueueReport } from '../../../rabbitmq/foreign/report.ts';
 import type { ReceivingSource } from '../plugin.ts';
@@ -18,6 +23,11 @@ const QueueState = Type.Object({
       'unreachable: its broker does not respond, or refuses the login. unsupported: a hazard forbids reading it.',
   }),
   backlog: nullable(Type.Integer(), 'Messages that are ready in the queue. Null unless it is readable.'),
+  broker_is_down: Type.Optional(
+    Type.Literal(true, {
+      description: 'Set if it is unreachable because the broker of RABBITMQ_URL does not respond.',
+    }),
+  ),
   kind: Type.Optional(
     Type.String({ description: 'Set if it stands for all queues that the patterns of this kind take.' }),
   ),
@@ -86,6 +96,23 @@ export const receivedBalanceOf = (source: ReceivedSource): ReceivedBalance => {
 const BROKER_TIMEOUT = 5_000;
 const UNREACHABLE: QueueReport = { state: 'unreachable', backlog: null };
 
+/** An outage makes the hazards void. They are from before it, or blame the management API. */
+const duringOutage = ({ hazards: _hazards, ...report }: QueueReport) => ({
+  ...report,
+  ...UNREACHABLE,
+  broker_is_down: true as const,
+});
+
+/** The returned function tells whether a queue with this `url` is on our broker, and that broker is down. Concurrent calls share a probe. */
+function createOutageCheck(env: NodeJS.ProcessEnv) {
+  const readBroker = () => brokerOf(readConfiguration(rabbitmqSettings, env));
+  const isRunning = shareReading(
+    () => isBrokerRunning(readBroker(), 'web: check of the broker'),
+    () => 0,
+  );
+  return async (url: string | undefined) => url !== '' && isOurBroker(url, readBroker()) && !(await isRunning());
+}
+
 /**
  * Creates a balance reader for the configured sources and any other source that has received messages, such as an imported queue. The
  * reader rejects if the destination query fails.
@@ -94,6 +121,7 @@ export function createReceivedReader(
   { pool, env, logger }: Pick<Services, 'pool' | 'env' | 'logger'>,
   configured: readonly ReceivingSource[],
 ): () => Promise<ReceivedSource[]> {
+  const isDown = env && createOutageCheck(env);
   const readers = configured.flatMap(({ source, queue }) => {
     if (!queue || !env) return [];
     const { name } = queue;
@@ -105,6 +133,7 @@ export function createReceivedReader(
     // Concurrent calls share one request, so that connections do not pile up if the broker hangs.
     return {
       own: { name, source },
+      url: queue.url,
       use: queue.sendsBack && { sends_back: true as const },
       read: shareReading(inspect, () => 0),
     };
@@ -114,9 +143,10 @@ export function createReceivedReader(
     const queues = new Map<string, QueueState[]>();
     // Read the queues first. Otherwise a message consumed between the two reads would be missing from both counts.
     await Promise.all(
-      readers.map(async ({ own, use, read }) => {
+      readers.map(async ({ own, url, use, read }) => {
         const reports = (await inTime(read(), responseTimeout(BROKER_TIMEOUT))) ?? [UNREACHABLE];
-        for (const { match: { name, source } = own, ...report } of reports)
+        const isOutage = reports.some(({ state }) => state === 'unreachable') && (await isDown?.(url));
+        for (const { match: { name, source } = own, ...report } of isOutage ? reports.map(duringOutage) : reports)
           queues.set(source, [...(queues.get(source) ?? []), { name, ...use, ...report }]);
       }),
     );

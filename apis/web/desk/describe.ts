@@ -11,6 +11,14 @@ import { rabbitmqSettings } from '../../../runtime/settings.ts';
 import { surveyorOf } from '../../../rabbitmq/foreign/inspect.ts';
 import { type ReadQueue, readQueueOf } from '../../../rabbitmq/foreign/queue.ts';
 
+/** The last survey still says where a queue dead-letters to, but not what goes on in it now. */
+export const withoutCounts = (facts: QueueFacts): QueueFacts => ({
+  ...facts,
+  consumers: null,
+  backlog: null,
+  hazards: [],
+});
+
 export const describeQueues: NonNullable<WebPart['describeQueues']> = (kinds, env) => {
   const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
   return async (deadLetterQueues, named) => {
@@ -22,8 +30,9 @@ export const describeQueues: NonNullable<WebPart['describeQueues']> = (kinds, en
       );
       if (ownDeadLetterQueues.length + ownNamed.length === 0) return [];
       const read = readQueueOf(kinds, kind, rabbitmq);
-      const { survey } = await surveyorOf(env, read.queue, rabbitmq).read();
-      return survey ? describeIn(survey, read, ownDeadLetterQueues, ownNamed) : [];
+      const { survey, error } = await surveyorOf(env, read.queue, rabbitmq).read();
+      const described = survey ? describeIn(survey, read, ownDeadLetterQueues, ownNamed) : [];
+      return error === undefined ? described : described.map(withoutCounts);
     });
     return (await Promise.all(ofPlaces)).flat();
   };

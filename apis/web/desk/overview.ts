@@ -8,6 +8,7 @@ import type { Facts } from '../status/facts.ts';
 import { notesOfQueues } from '../status/hazards.ts';
 import { judge } from '../status/judge.ts';
 import { notesOfKnown } from '../status/known-causes.ts';
+import { withoutSymptoms } from '../status/outage.ts';
 import { findProblems } from '../status/problems.ts';
 import type { Finding, ProblemType } from '../status/rule.ts';
 import type { Overview } from '../status/schema.ts';
@@ -68,7 +69,7 @@ export function overviewOfQueues(facts: Facts, view: QueueView, { kinds, access,
 
   const dead = view.queues.reduce((sum, one) => sum + one.dead - (one.known ?? 0), 0);
   const ofLetters: Finding[] = dead > 0 ? [{ type: 'dead_letters', kinds: [], count: dead }] : [];
-  const found = findProblems(facts).flatMap((one) => narrow(one) ?? []);
+  const found = withoutSymptoms(findProblems(facts)).flatMap((one) => narrow(one) ?? []);
   const hazards = notesOfQueues(facts, (queue = '') =>
     read.has(queue) ? !read.get(queue)?.isShared : queue !== '' && access.has(queue),
   );

@@ -11,13 +11,15 @@ import { groupedBy, sumOf } from '../by-kind.ts';
 import type { WebPart } from '../plugin.ts';
 import type { Services } from '../services.ts';
 import type { Health } from '../status/facts.ts';
+import { isBrokerDown } from '../status/outage.ts';
+import { withoutCounts } from './describe.ts';
 import type { Queue } from './queue-schema.ts';
 
 /** How far back the outcomes of retries are counted, in milliseconds. */
 const RETRY_WINDOW = 86_400_000;
 
 export interface ListedQueue {
-  figures: Omit<Queue, 'hazards' | 'teams' | 'retry_state' | 'retry_control'>;
+  figures: Omit<Queue, 'hazards' | 'teams' | 'retry_state' | 'retry_control' | 'unread'>;
   teams: readonly string[];
   /** Whether the config gives it retries. */
   hasRetries: boolean;
@@ -30,6 +32,8 @@ export interface DeadLetterQueue {
   name: string;
   source: string;
   hazards: readonly Hazard[];
+  /** How many letters are ready in it. Null if we cannot count them. */
+  backlog: number | null;
   /** The queues that feed it, and those in which its letters have died. If there are none, it is the queue itself. */
   fedBy: readonly string[];
 }
@@ -62,15 +66,15 @@ export function createQueueLister(
 
   async function read(): Promise<QueueSurvey> {
     await learnVirtualHosts(pool, kinds);
-    const [dead, retries, { balance, unknownFates = [] }] = await Promise.all([
+    const [dead, retries, { lanes, balance, unknownFates = [] }] = await Promise.all([
       countDeadByQueue(pool),
       countRetriesByQueue(pool, namesOfForeign(kinds), RETRY_WINDOW),
       readFacts(),
     ]);
     const [controls, ownership] = await Promise.all([readRetryControls(pool), guard.readOwnership()]);
     const read = (balance?.sources ?? []).flatMap(({ source, received }) =>
-      (received?.queues ?? []).flatMap(({ name, hazards = [], sends_back }) =>
-        sends_back ? { name, source, hazards } : [],
+      (received?.queues ?? []).flatMap(({ name, hazards = [], backlog, sends_back }) =>
+        sends_back ? { name, source, hazards, backlog } : [],
       ),
     );
     const deadIn = new Map(groupedBy(dead, ({ queue }) => queue));
@@ -82,7 +86,8 @@ export function createQueueLister(
         read.map(({ name }) => name),
         stored,
       )) ?? [];
-    const factsOf = new Map(facts.map((one) => [one.queue, one]));
+    const isDown = isBrokerDown({ lanes, balance });
+    const factsOf = new Map(facts.map((one) => [one.queue, isDown ? withoutCounts(one) : one]));
     const queues = [...new Set([...stored, ...factsOf.keys()])].map((queue): ListedQueue => {
       const { consumers = null, backlog = null, deadLetterQueues = [], hazards = [] } = factsOf.get(queue) ?? {};
       const { retrying = 0, succeeded = 0, failed = 0 } = retriesOf.get(queue) ?? {};

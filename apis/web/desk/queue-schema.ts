@@ -23,6 +23,19 @@ const Queue = named('Queue', {
   unknown_fates: Type.Optional(
     Type.Integer({ description: 'The part of `dead` whose next death we could have missed. Missing if 0.' }),
   ),
+  unread: Type.Optional(
+    Type.Array(
+      Type.Object({
+        queue: Type.String(),
+        letters: Type.Integer(),
+        is_shared: Type.Boolean({ description: 'True if the letters may have died in other queues.' }),
+      }),
+      {
+        description:
+          'Its dead-letter queues that hold letters which no count includes yet. Missing if none does. A member of teams does not get those that other teams use, too.',
+      },
+    ),
+  ),
   deaths: Type.Array(Type.Object({ death: ForeignFields.death, count: Type.Integer() }), {
     description: 'How they died, most frequent first.',
   }),

@@ -43,6 +43,9 @@ function viewOf(all: QueueSurvey, controls: readonly RetryControl[], access: Acc
     .filter(({ name, fedBy }) => access.has(name) || fedBy.some(access.has))
     .map((one) => ({ ...one, isShared: member !== undefined && !one.fedBy.every(access.has) }));
   const ofReading = new Map(deadLetterQueues.map((one) => [one.name, hazardsOfReading(one)]));
+  const behind = deadLetterQueues.flatMap(({ name, backlog, fedBy, isShared }) =>
+    backlog && !isShared ? { fedBy, shown: { queue: name, letters: backlog, is_shared: fedBy.length > 1 } } : [],
+  );
   const controlOf = new Map(controls.map((one) => [one.queue, one]));
 
   function shown({ figures, teams, hasRetries, hazards }: ListedQueue): Queue {
@@ -50,8 +53,10 @@ function viewOf(all: QueueSurvey, controls: readonly RetryControl[], access: Acc
     const control = controlOf.get(queue);
     const found = [...[queue, ...fed].flatMap((name) => ofReading.get(name) ?? []), ...hazards];
     const distinct = new Map(found.map((one) => [describeHazard(one), one.verdict]));
+    const unread = behind.flatMap((one) => (one.fedBy.includes(queue) ? one.shown : []));
     return {
       ...figures,
+      ...(unread.length > 0 && { unread }),
       ...(hasTeams && { teams: teams.filter((team) => member?.teams.includes(team) ?? true) }),
       retry_state: control?.state ?? (hasRetries ? 'on' : 'off'),
       ...(control && {

@@ -22,6 +22,7 @@ export const sourcesOfDesk = (kinds: Kinds): ReceivingSource[] =>
     queue: {
       name: realName({ prefix: '' }, queue.name),
       inspect: queue.patterns ? inspectorOfMatches(kinds, kind) : inspectorOfNamedQueue(kinds, kind, readersOf),
+      url: queue.url,
       sendsBack: true,
     },
   }));

@@ -95,6 +95,7 @@ export const redriveWaiting = rule({
   text: ({ operation, detail }) => `Redrive ${operation} waits, because ${detail}`,
   absence: () => 'over',
   over: ({ operation }) => `redrive ${operation} no longer waits`,
+  causes: ['broker_unavailable'],
 });
 
 export const harmfulPolicy = rule({

@@ -14,6 +14,7 @@ import { notesOfQueues } from './hazards.ts';
 import { judge } from './judge.ts';
 import { notesOfKnown } from './known-causes.ts';
 import { noteOf } from './old-snapshots.ts';
+import { withoutSymptoms } from './outage.ts';
 import { findProblems, RULES } from './problems.ts';
 import type { Finding } from './rule.ts';
 import { Overview, type Problem } from './schema.ts';
@@ -71,7 +72,7 @@ export function registerOverview(
 }
 
 export function overviewOf(facts: Facts): Overview {
-  const all = findProblems(facts).filter(({ type }) => RULES[type].severity !== null);
+  const all = withoutSymptoms(findProblems(facts)).filter(({ type }) => RULES[type].severity !== null);
   const unsure = all.flatMap((one) =>
     one.type === 'broker_unavailable' ? { ...one, severity: 'unknown' as const } : [],
   );

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Changes, COUNTS, EARLIER, factsWith, NOW, verified } from './facts.fixture.ts';
+import { balanceWith, type Changes, COUNTS, EARLIER, factsWith, NOW, verified } from './facts.fixture.ts';
 import { overviewOf } from './overview.ts';
 
 const overviewWith = (changes: Changes) => overviewOf(factsWith(changes));
@@ -33,6 +33,19 @@ test('nothing is ok while the broker does not respond', () => {
     problems: [{ code: 'broker_unavailable' }],
     kinds: [{ verdict: 'unknown' }],
   });
+});
+
+test('an outage is one problem, however many queues and processes notice it', () => {
+  const down = { state: 'unreachable', backlog: null, broker_is_down: true } as const;
+  const queues = ['billing.dlq', 'mail.dlq'].map((name) => ({ name, ...down }));
+  const waiting = [{ kind: 'people', queue: 'billing', waitsFor: 'ECONNREFUSED', since: NOW }];
+  const changes = { balance: balanceWith({ queues }), retries: { queues: [], delayed: [], waiting } };
+  expect(overviewWith(changes).problems).toMatchObject([{ code: 'broker_unavailable' }]);
+});
+
+test('a queue on another broker is not an outage of ours', () => {
+  const queues = [{ name: 'billing.dlq', state: 'unreachable', backlog: null } as const];
+  expect(overviewWith({ balance: balanceWith({ queues }) }).problems).toMatchObject([{ code: 'queue_unavailable' }]);
 });
 
 test('the system lists a problem that belongs to no row', () => {

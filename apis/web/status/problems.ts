@@ -15,6 +15,7 @@ import { harmfulPolicy, neverDied, queueFlooded, queueLeftAlone, queueUnavailabl
 import type { Finding, ProblemType, Rule } from './rule.ts';
 import { knownDeadOf, knownEscalated } from './known-causes.ts';
 import { isLate, LATE } from './late.ts';
+import { isBrokerDown } from './outage.ts';
 import {
   eachKind,
   eachLane,
@@ -38,7 +39,6 @@ export const findProblems = (facts: Facts): Finding[] =>
   Object.entries(RULES).flatMap(([type, one]) => one.find(facts).map((found) => ({ type, ...found }) as Finding));
 
 const number = (count: number) => count.toLocaleString('en-US');
-const isBrokerDown = ({ lanes }: Facts) => lanes.some(({ consumers }) => consumers === null);
 const sentence = (reason: string) => reason.replace(/\.?$/, '.');
 const messagesWait = (count: number) => counted(count, 'message waits', 'messages wait');
 
