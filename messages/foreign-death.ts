@@ -35,5 +35,24 @@ export const foreignDeathOf = (queue: string, how = '', kind?: Placed): ForeignD
   death: Object.hasOwn(DEATHS, how) ? (how as ForeignDeath['death']) : 'unknown',
 });
 
+/** A letter without an error of its service gets one of these sentences instead. The name of the queue goes between the two parts. */
+const SENTENCES = new Map<unknown, [before: string, after: string]>([
+  ['rejected', ['a consumer of queue ', ' rejected it']],
+  ['delivery_limit', ['it exceeded the delivery limit of queue ', '']],
+  ['expired', ['it expired in queue ', '']],
+  ['maxlen', ['it was dropped because queue ', ' was full']],
+]);
+const OTHER_SENTENCE = ['it was dead-lettered in queue ', ''] as const;
+
+/** Puts an `x-death` entry into words. */
+export function describeDeath({ reason, queue }: Record<string, unknown>, virtualHost: string | undefined): string {
+  const [before, after] = SENTENCES.get(reason) ?? OTHER_SENTENCE;
+  return `${before}${String(queue)}${virtualHost === undefined ? '' : ` in virtual host ${virtualHost}`}${after}`;
+}
+
+/** Whether an error comes from `describeDeath`, so that it says no more than the letter's `death` and `queue`. */
+export const restatesDeath = (error: string): boolean =>
+  [...SENTENCES.values(), OTHER_SENTENCE].some(([before, after]) => error.startsWith(before) && error.endsWith(after));
+
 /** Once we hold this many letters from one dead-letter queue, we leave the rest in RabbitMQ. */
 export const MAX_HELD_LETTERS = 1_000_000;

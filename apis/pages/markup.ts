@@ -302,7 +302,7 @@ const deskPage = ({ additions, lacks, hasQueues }: Project, home: Parts['links']
     lacks,
     ...(hasQueues && { data: { queues: 'true' } }),
     texts: textsOf(additions),
-    styles: ['/styles/desk.css'],
+    styles: ['/styles/desk.css', ...(hasQueues ? ['/styles/queue.css'] : [])],
     scripts: [...additions.flatMap(({ desk }) => desk.scripts), '/dead-letters/main.js'],
     links: {
       ...home,

@@ -1,6 +1,7 @@
 // Finds out why a letter died, and in which queue, from the records of the broker and of its service.
 import type { Route } from '../letter.ts';
 import { fieldsOf } from '../../messages/body.ts';
+import { describeDeath } from '../../messages/foreign-death.ts';
 import { waysOutOf } from '../../rabbitmq/dead-lettering.ts';
 import { isServed } from '../../rabbitmq/hazards/hazard.ts';
 import { deadLetterRouteOf } from '../../rabbitmq/routing.ts';
@@ -93,15 +94,6 @@ function timeOf(report: Report, entry: Headers | undefined, entries: readonly He
   return time > 0 && time < Date.now() - JUST_NOW ? new Date(time) : undefined;
 }
 
-function describe({ reason, queue }: Record<string, unknown>, virtualHost: string | undefined): string {
-  const where = `queue ${String(queue)}${virtualHost === undefined ? '' : ` in virtual host ${virtualHost}`}`;
-  if (reason === 'rejected') return `a consumer of ${where} rejected it`;
-  if (reason === 'delivery_limit') return `it exceeded the delivery limit of ${where}`;
-  if (reason === 'expired') return `it expired in ${where}`;
-  if (reason === 'maxlen') return `it was dropped because ${where} was full`;
-  return `it was dead-lettered in ${where}`;
-}
-
 /** Whether the death in this `x-death` entry leads to the queue from which we have read the message. Undefined if we cannot tell. */
 function leadsHere({ queue: name }: Headers, { queue: here }: FailedMessage, survey: Survey | undefined) {
   const queue = survey?.queues.get(String(name));
@@ -176,7 +168,7 @@ export function deathOf(message: FailedMessage, options: DeathOptions = {}): Dea
   const how = ofService ?? textOf(entry?.reason);
   const inference = queue === undefined && survey ? inferQueue(message, route ?? {}, survey) : undefined;
   return {
-    message: report.error ?? (entry ? describe(entry, options.virtualHost) : unexplained(options)),
+    message: report.error ?? (entry ? describeDeath(entry, options.virtualHost) : unexplained(options)),
     stack: report.stack,
     queue,
     inferredQueue: inference?.queue && !mayBeLive(message, { ...route, how }, survey) ? inference.queue : undefined,

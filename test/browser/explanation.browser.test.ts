@@ -12,8 +12,6 @@ import { expectAccessible, expectNothingCutOff, expectNoTextOverAnother } from '
 import { logIn, rows } from './desk/parts-of-the-desk.ts';
 import { describeInChromium } from './in-chromium.ts';
 
-/** Set this to the path of a PNG file to save the README's screenshot. */
-const { SCREENSHOT } = process.env;
 const HOSTILE = `<img src=x onerror=alert(1)>${'x'.repeat(120)}`;
 const TRACE = 'ab'.repeat(16);
 const [DESKTOP, PHONE] = [
@@ -94,9 +92,9 @@ describeInChromium('the page of a queue', (chromium) => {
       expect.stringMatching(`^${SWISS.length} body.currency=CHF Recovered letters with this: 0`),
       expect.stringMatching(`^${REFUNDS.length} header.tenant=acme key=order.refunded`),
     ]);
-    expect((await groups.first().boundingBox())?.y).toBeLessThan(viewport.height / 2);
+    const { y = NaN, height = NaN } = (await groups.last().boundingBox()) ?? {};
+    expect(y + height).toBeLessThan(viewport.height);
     await expectTidy(page);
-    if (SCREENSHOT && viewport === DESKTOP) await page.screenshot({ path: SCREENSHOT });
 
     await page.locator('#explained').getByRole('button', { name: 'body.currency=CHF', exact: true }).click();
     await untilRows(page, SWISS.length);

@@ -4,6 +4,7 @@ import { correctionTexts } from '../../apis/pages/browser/text/correction-texts.
 import { knownTexts } from '../../apis/pages/browser/text/known-texts.js';
 import { deskTexts } from '../../apis/pages/browser/text/desk-texts.js';
 import { letterTexts } from '../../apis/pages/browser/text/letter-texts.js';
+import { listTexts } from '../../apis/pages/browser/text/list-texts.js';
 import { liveTexts } from '../../apis/pages/browser/text/live-texts.js';
 import { kindTexts } from '../../apis/pages/browser/text/kind-texts.js';
 import { queueTexts } from '../../apis/pages/browser/text/queue-texts.js';
@@ -18,6 +19,7 @@ export const LIBRARY_TEXTS = {
   ...correctionTexts,
   ...knownTexts,
   ...letterTexts,
+  ...listTexts,
   ...schedulerTexts,
   ...scheduleTexts,
   ...liveTexts,

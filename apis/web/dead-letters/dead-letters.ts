@@ -8,6 +8,7 @@ import {
 } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { countSelectedStates } from '../../../db/destination/dead-letters/states.ts';
 import { findHolding } from '../../../db/destination/waits/links.ts';
+import { restatesDeath } from '../../../messages/foreign-death.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import { withoutUndefined } from '../../../runtime/options.ts';
@@ -25,6 +26,12 @@ import { Letter, type LetterServices, registerLetter } from './letter.ts';
 import { readerOf } from './reader.ts';
 
 const tags = ['desk'];
+
+const RestatesDeath = Type.Optional(
+  Type.Literal(true, { description: 'Set if the service has left no error, so that ours only repeats `death`.' }),
+);
+const restating = (death: string | null | undefined, error: string) =>
+  death && restatesDeath(error) ? { restates_death: true as const } : {};
 
 export const LetterSummary = named('LetterSummary', {
   as_of: Time('When the numbers were read'),
@@ -65,6 +72,7 @@ export const LetterGroup = named('LetterGroup', {
     }),
   ),
   death: Type.Optional(ForeignFields.death),
+  restates_death: RestatesDeath,
   example: Type.Object({
     message_id: Type.String(),
     title: nullable(Type.String(), 'Null if the body has none.'),
@@ -98,6 +106,7 @@ const ListedLetter = named('Letter', {
   ...Letter.properties,
   holds_wait: Type.Optional(Type.Boolean({ description: 'True if a message waits for it. Otherwise missing.' })),
   preview: Type.Optional(Preview),
+  restates_death: RestatesDeath,
 });
 export const LetterPage = named('LetterPage', {
   dead_letters: Type.Array(ListedLetter),
@@ -142,6 +151,7 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
       ...shown(row),
       ...shownFacts(facts),
       title: row.title,
+      ...restating(row.death, row.errorMessage),
       ...(holding.has(row.messageId) && { holds_wait: true }),
       ...withoutUndefined({ preview: previews.get(row.messageId) }),
     }));
@@ -205,6 +215,7 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
 const shownGroup = ({ parts, queues, ...group }: KnownGroup, kinds: Kinds): Static<typeof LetterGroup> => ({
   ...shown(group),
   count: group.letters,
+  ...restating(group.death, group.example.errorMessage),
   ...(queues && { queues: queues.map(({ queue, letters }) => ({ queue, count: letters })) }),
   sources: groupedBy(parts, ({ source }) => source).map(([source, own]) => ({ source, count: sumOf(own, 'letters') })),
   kinds: byKind(parts, kinds).map(([kind, own]) => ({ kind, count: sumOf(own, 'letters') })),

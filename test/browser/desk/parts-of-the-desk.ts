@@ -1,4 +1,6 @@
-import type { Page } from 'playwright-core';
+import type { BrowserContextOptions, Page } from 'playwright-core';
+import { DESK_TOKEN } from '../../../apis/pages/browser/view/request.js';
+import { logIn as logInByApi } from '../../harness/desk-login.ts';
 
 // Locators and actions shared by the desk's tests.
 
@@ -12,6 +14,12 @@ export const book = (page: Page, source: string) => page.locator('.book', { hasT
 export async function logIn(page: Page, name = 'ana', password = 'right') {
   await page.locator('#who').getByRole('button', { name: 'Log in' }).click();
   await fillLogin(page, name, password);
+}
+
+/** Resolves with the options of a browser in which the operator of a real desk has already logged in. */
+export async function asOperator(desk: { url: string }): Promise<BrowserContextOptions> {
+  const localStorage = [{ name: DESK_TOKEN, value: (await logInByApi(desk)).token }];
+  return { storageState: { cookies: [], origins: [{ origin: desk.url, localStorage }] } };
 }
 
 /** Submits the login dialog that is already open. */

@@ -74,12 +74,24 @@ export function operatorButton(page, kind, run, { className = '', of, isDirect =
 
 /**
  * @param {Desk} page @param {string} state @param {Omit<Command, 'kind'>} command
- * @param {Parameters<typeof operatorButton>[3] & { hasPrimary?: boolean, areForeign?: boolean }} [how] only the letters of other programs can be edited at once
+ * @param {Parameters<typeof operatorButton>[3] & { hasPrimary?: boolean, areForeign?: boolean, isForAll?: boolean }} [how] only the letters
+ * of other programs can be edited at once. `isForAll` adds "all" to the labels
  */
-export function commandButtons(page, state, command, { hasPrimary = false, areForeign = false, ...how } = {}) {
+export function commandButtons(
+  page,
+  state,
+  command,
+  { hasPrimary = false, areForeign = false, isForAll = false, ...how } = {},
+) {
+  const { text } = page.text;
   /** @type {Command['kind'][]} */
   const ofOpen = areForeign ? ['redrive', 'edit', 'discard'] : ['redrive', 'discard'];
   const kinds = state === 'discarded' ? [/** @type {const} */ ('restore')] : ofOpen;
+  /** @param {Command['kind']} kind */
+  function labelOf(kind) {
+    const action = text(kind === 'edit' ? 'action.correct' : `action.${kind}`);
+    return isForAll ? text('action.all', { action }) : action;
+  }
   // Key the buttons by action, so that the focused button is never reused for a different action.
   return repeat(
     kinds,
@@ -87,7 +99,7 @@ export function commandButtons(page, state, command, { hasPrimary = false, areFo
     (kind) =>
       operatorButton(page, kind, () => page.openCommand({ ...command, kind }), {
         ...(hasPrimary && kind === kinds[0] && { className: 'is-primary' }),
-        ...(kind === 'edit' && { label: page.text.text('action.correct') }),
+        label: labelOf(kind),
         ...how,
       }),
   );

@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { live } from 'lit-html/directives/live.js';
 import { has } from '../text/project.js';
-import { isMessageId } from '../view/hash-link.js';
+import { isMessageId, openedMessage } from '../view/hash-link.js';
 import { button, icon, withValue } from '../view/html.js';
 import { PAUSE } from '../view/list.js';
 import { parametersOf } from '../view/request.js';
@@ -56,9 +56,12 @@ export function filterOfAddress(search) {
   return changeFilter({ state: 'dead' }, { ...Object.fromEntries(given), ...Object.fromEntries(lists) });
 }
 
-/** Returns the URL query for a filter; empty for the default filter. @param {DeskFilter} filter */
-export function addressOfFilter({ state, q, ...others }) {
-  const parameters = parametersOf({ ...(state !== 'dead' && { state }), ...others, ...(q && { search: q }) });
+/** The newest letters come first by default. @param {string} search */
+const orderOfAddress = (search) => (new URLSearchParams(search).get('order') === 'oldest' ? 'oldest' : undefined);
+
+/** Returns the URL query for a filter; empty for the default filter. @param {DeskFilter} filter @param {'oldest'} [order] */
+export function addressOfFilter({ state, q, ...others }, order) {
+  const parameters = parametersOf({ ...(state !== 'dead' && { state }), ...others, ...(q && { search: q }), order });
   return parameters.size > 0 ? `?${parameters}` : '';
 }
 
@@ -89,14 +92,18 @@ function localOf(iso) {
   return new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 }
 
-/** The filter form. The filter is part of the URL, so that it can be shared. @param {Desk} page @param {() => void} onChange */
+/** The filter form. The filter and the order are part of the URL, so that a user can share them and go back. @param {Desk} page @param {() => void} onChange */
 export function createFilter(page, onChange) {
   const { formats } = page;
   const { text, known } = page.text;
   let filter = filterOfAddress(location.search);
+  /** @type {'oldest' | undefined} */
+  let order = orderOfAddress(location.search);
+  let isPeriodOpen = false;
   const searched = () => filter.message_id ?? filter.q ?? '';
   let words = searched();
   let timer = 0;
+  const hasQueues = document.body.dataset.queues !== undefined;
   /** Names of the causes seen so far, by key. @type {Map<string, string>} */
   const causes = new Map();
   /** @type {LetterSummary['sources']} */
@@ -107,21 +114,28 @@ export function createFilter(page, onChange) {
   let counts;
 
   function followAddress() {
-    const named = filterOfAddress(location.search);
-    if (addressOfFilter(named) === addressOfFilter(filter)) return;
-    filter = named;
+    const before = addressOfFilter(filter, order);
+    filter = filterOfAddress(location.search);
+    order = orderOfAddress(location.search);
+    if (addressOfFilter(filter, order) === before) return;
     if (words.trim().toLowerCase() !== searched().toLowerCase()) words = searched();
     page.draw();
     onChange();
   }
   window.addEventListener('popstate', followAddress);
 
-  /** @param {Fields} fields */
-  function change(fields) {
-    const address = addressOfFilter(changeFilter(filter, fields));
-    history.replaceState(null, '', `${location.pathname}${address}${location.hash}`);
+  /** @param {DeskFilter} wanted @param {typeof order} wantedOrder @param {boolean} [isSameStep] */
+  function goTo(wanted, wantedOrder, isSameStep = false) {
+    const address = addressOfFilter(wanted, wantedOrder);
+    if (address === addressOfFilter(filter, order)) return;
+    // Without the fragment, the browser does not jump to a section when the user goes back and forth.
+    const hash = openedMessage() ? location.hash : '';
+    history[isSameStep ? 'replaceState' : 'pushState'](null, '', `${location.pathname}${address}${hash}`);
     followAddress();
   }
+
+  /** @param {Fields} fields @param {boolean} [isSameStep] true while the user keeps typing, which is one step in the browser's history */
+  const change = (fields, isSameStep) => goTo(changeFilter(filter, fields), order, isSameStep);
 
   /** @param {string} typed @param {number} [pause] */
   function search(typed, pause = 0) {
@@ -131,7 +145,10 @@ export function createFilter(page, onChange) {
     timer = window.setTimeout(() => {
       const said = words.trim();
       const isId = isMessageId(said);
-      change({ message_id: isId ? said.toLowerCase() : undefined, q: isId ? undefined : said });
+      change(
+        { message_id: isId ? said.toLowerCase() : undefined, q: isId ? undefined : said },
+        said !== '' && searched() !== '',
+      );
     }, pause);
   }
 
@@ -187,14 +204,14 @@ export function createFilter(page, onChange) {
   /** Returns undefined if the number is not known. @param {(typeof STATES)[number]} state */
   function countOf(state) {
     if (counts || state === 'retrying') return counts?.[state];
-    if (sources.length === 0 || (filter.queue ?? filter.queues ?? filter.kinds)) return undefined;
+    if (hasQueues || sources.length === 0 || (filter.queue ?? filter.queues ?? filter.kinds)) return undefined;
     const counted = filter.kind === undefined ? sources : kinds.filter(({ kind }) => kind === filter.kind);
     return counted.reduce((added, one) => added + one[state], 0);
   }
 
   /** @param {(typeof STATES)[number]} state */
   function tab(state) {
-    if (state === 'retrying' && document.body.dataset.queues === undefined) return nothing;
+    if (state === 'retrying' && !hasQueues) return nothing;
     const sum = countOf(state);
     const isChosen = filter.message_id === undefined && filter.state.split('_or_').includes(state);
     const choose = () => change({ state, message_id: undefined });
@@ -221,7 +238,7 @@ export function createFilter(page, onChange) {
 
   /** @param {'died_from' | 'died_before'} field @param {string} label */
   function time(field, label) {
-    const set = withValue((value) => change({ [field]: isoOf(value) }));
+    const set = withValue((value) => change({ [field]: isoOf(value) }, value !== '' && filter[field] !== undefined));
     // A partly typed time reads as ''. The `live()` directive keeps Lit from writing '' back, which would clear the field.
     return html`
       <label class="field stack note firm">
@@ -238,8 +255,19 @@ export function createFilter(page, onChange) {
     return n === undefined ? name : `${name} (${formats.number(n)})`;
   }
 
+  /** The queue is the subject of its page, so it is not a filter that a user can remove there. */
+  const removable = () => describe(filter).filter(({ field }) => field !== 'queue');
+
+  const tabs = () =>
+    html`<div class="tabs line" role="group" aria-label=${text('filter.states')}>${STATES.map(tab)}</div>`;
+
+  function togglePeriod() {
+    isPeriodOpen = !isPeriodOpen;
+    page.draw();
+  }
+
   function allChips() {
-    const set = describe(filter);
+    const set = removable();
     if (set.length === 0) return nothing;
     const chips = set.map(({ said, removal }) => {
       const label = text('filter.without', { what: said });
@@ -261,7 +289,10 @@ export function createFilter(page, onChange) {
   return {
     current: () => filter,
     change,
-    isSet: () => describe(filter).length > 0,
+    order: () => order,
+    turnAround: () => goTo(filter, order ? undefined : 'oldest'),
+    isSet: () => removable().length > 0,
+    tabs,
     /** @param {DeskFilter} of */
     inWords: (of) => describe(of).map(({ said }) => said),
     causes,
@@ -272,11 +303,19 @@ export function createFilter(page, onChange) {
     view() {
       const sourceNames = sources.map(({ source }) => source);
       const kindNames = kinds.map(({ kind }) => kind);
-      const isOfJobs = has('jobs') && filter.queue === undefined;
+      const isOfQueue = filter.queue !== undefined;
+      const isOfJobs = has('jobs') && !isOfQueue;
+      const times = [time('died_from', text('filter.died-from')), time('died_before', text('filter.died-before'))];
+      const period = html`
+        <button type="button" class="button" aria-expanded=${isPeriodOpen} @click=${togglePeriod}>
+          ${icon('waiting')}${text('filter.period')}
+        </button>
+        ${isPeriodOpen ? times : nothing}
+      `;
       const onKey = (/** @type {KeyboardEvent} */ { key }) => key === 'Escape' && search('');
       return html`
         <search class="stack" aria-label=${text('filter.title')}>
-          <div class="tabs line" role="group" aria-label=${text('filter.states')}>${STATES.map(tab)}</div>
+          ${isOfQueue ? nothing : tabs()}
           <div class="filter-fields">
             <div class="search wide">
               ${icon('search')}
@@ -294,10 +333,10 @@ export function createFilter(page, onChange) {
               />
             </div>
             ${isOfJobs ? choice('kind', text('filter.kind'), kindNames, withCount) : nothing}
-            ${filter.queue === undefined && (has('sources') || sources.length > 1) ? choice('source', text('message.source'), sourceNames, page.text.source) : nothing}
+            ${!isOfQueue && (has('sources') || sources.length > 1) ? choice('source', text('message.source'), sourceNames, page.text.source) : nothing}
             ${isOfJobs ? choice('reason', text('filter.reason'), REASONS, (reason) => known(`reason.${reason}`, reason)) : nothing}
             <label class="field stack note firm">
-              ${text('filter.where')}
+              <span class=${isOfQueue ? 'unseen' : nothing}>${text('filter.where')}</span>
               <input
                 id="letter-where"
                 maxlength="2000"
@@ -305,11 +344,11 @@ export function createFilter(page, onChange) {
                 autocapitalize="off"
                 spellcheck="false"
                 enterkeyhint="search"
-                placeholder="body.currency=CHF"
+                placeholder=${isOfQueue ? text('filter.where.hint') : 'body.currency=CHF'}
                 @keydown=${addCondition}
               />
             </label>
-            ${time('died_from', text('filter.died-from'))} ${time('died_before', text('filter.died-before'))}
+            ${isOfQueue ? period : times}
           </div>
           ${allChips()}
         </search>

@@ -1,17 +1,16 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
+import { onDemand } from '../view/dialog.js';
 import { bones, button, foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
 import { createList, MAX } from '../view/list.js';
 import { ask } from '../view/request.js';
 import { commandButtons, whyNot } from './components.js';
-import { changeFilter, commandFilter, queryOf } from './filter.js';
+import { commandFilter, queryOf } from './filter.js';
 
 /** @import { Desk } from './components.js' */
 /** @import { FilterForm } from './filter.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterPage>['dead_letters'][number]} Letter */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterPage>} LetterPage */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterGroup>} LetterGroup */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterGroupPage>} LetterGroupPage */
 
 /** The maximum number of IDs in a command. Larger selections need a filter. */
 const MAX_BY_NAME = 1_000;
@@ -36,7 +35,6 @@ const LOOKS = /** @type {const} */ ({
 export function createLetters(page, filter, sum) {
   const { formats } = page;
   const { text, count } = page.text;
-  let isOldestFirst = false;
   let hasChanged = false;
   /** How many letters the search or the conditions could not look into, on the pages so far. */
   let unread = 0;
@@ -45,12 +43,14 @@ export function createLetters(page, filter, sum) {
   /** The selected IDs, or `all` for every matching dead letter, whether loaded or not. @type {Set<string> | 'all'} */
   let chosen = new Set();
   const list = createList(page, keyOf, async (asked, signal) => {
-    const query = { ...queryOf(filter.current()), order: isOldestFirst ? 'oldest' : undefined, ...asked };
+    const query = { ...queryOf(filter.current()), order: filter.order(), ...asked };
     const answer = /** @type {LetterPage} */ (await ask('/v0/dead-letters', query, signal));
     unread = (asked.after === undefined ? 0 : unread) + (answer.unread ?? 0);
     if (asked.after === undefined) hint = answer.hint ?? '';
     return { items: answer.dead_letters, next: answer.next };
   });
+
+  const startExport = onDemand(page, async () => (await import('./export.js')).createExport(page));
 
   const isChosen = (/** @type {string} */ id) => chosen === 'all' || chosen.has(id);
   const ids = () => list.items.map(keyOf).filter(isChosen);
@@ -76,11 +76,6 @@ export function createLetters(page, filter, sum) {
     void read(true);
   }
 
-  function turnAround() {
-    isOldestFirst = !isOldestFirst;
-    load();
-  }
-
   /** Whether to defer reloading the list, because the user is reading it or has selected rows. */
   function isHeld() {
     const rows = document.getElementById('letter-list');
@@ -103,7 +98,8 @@ export function createLetters(page, filter, sum) {
     const { queue } = filter.current();
     const { preview } = letter;
     // If all rows have the same error, the list of causes shows it once.
-    const hasError = !preview || list.items.some((other) => other.error_message !== letter.error_message);
+    const differs = !preview || list.items.some((other) => other.error_message !== letter.error_message);
+    const hasError = differs && !letter.restates_death;
     const place = letter.queue ?? [letter.kind, page.text.notableSource(letter.source)].filter(Boolean).join(' · ');
     const turn = () => choose(new Set(isChosen(id) ? ids().filter((other) => other !== id) : [...ids(), id]));
     return html`
@@ -148,18 +144,21 @@ export function createLetters(page, filter, sum) {
     const named = ids();
     const size = named.length;
     const fits = filter.current();
-    const command = isAll
-      ? { selection: { filter: commandFilter(fits) }, scope: text('scope.filter'), inWords: filter.inWords(fits) }
-      : { selection: { message_ids: named }, scope: count('scope.selected', size) };
+    // On the page of a queue, the buttons need no selection. They then say that they act on all letters of the filter.
+    const isForAll = size === 0 && fits.queue !== undefined;
+    const command =
+      isAll || isForAll
+        ? { selection: { filter: commandFilter(fits) }, scope: text('scope.filter'), inWords: filter.inWords(fits) }
+        : { selection: { message_ids: named }, scope: count('scope.selected', size) };
     const tooMany = !isAll && size > MAX_BY_NAME ? text('letters.too-many', { most: formats.number(MAX_BY_NAME) }) : '';
-    const disabledReason = tooMany || (size === 0 ? text('may.nothing-chosen') : undefined);
+    const disabledReason = tooMany || (size === 0 && !isForAll ? text('may.nothing-chosen') : undefined);
 
     /** @param {'all' | 'choose-all'} what */
     function ofAll(what) {
       const n = sum();
       return n === undefined ? text(`letters.${what}.uncounted`) : count(`letters.${what}`, n);
     }
-    const ofSome = tooMany || (size > 0 ? count('letters.chosen', size) : text('letters.none-chosen'));
+    const ofSome = tooMany || (size > 0 ? count('letters.chosen', size) : isForAll ? '' : text('letters.none-chosen'));
     const turnPage = () => choose(new Set(size === list.items.length ? [] : list.items.map(keyOf)));
     return html`
       <div class="choose-bar cluster small">
@@ -177,7 +176,7 @@ export function createLetters(page, filter, sum) {
           ${button(isAll ? text('letters.choose-none') : ofAll('choose-all'), () => choose(isAll ? new Set() : 'all'), 'link')}
         </p>
         <div class="line to-end" id="letter-actions">
-          ${commandButtons(page, fits.state, { ...command, onStarted: () => choose(new Set()) }, { hasPrimary: true, disabledReason, areForeign: list.items.every(({ queue }) => queue) })}
+          ${commandButtons(page, fits.state, { ...command, onStarted: () => choose(new Set()) }, { hasPrimary: true, isForAll, disabledReason, areForeign: list.items.every(({ queue }) => queue) })}
         </div>
       </div>
     `;
@@ -185,6 +184,7 @@ export function createLetters(page, filter, sum) {
 
   function said() {
     const { message_id: one, state } = filter.current();
+    if (list.isInvalid) return '';
     if (list.failure !== '' || list.isBusy || list.items.length > 0) return list.failure;
     // Text searches have a time limit, so a page may be empty even though more results exist.
     if (list.next !== null) return text('letters.look-on');
@@ -193,8 +193,42 @@ export function createLetters(page, filter, sum) {
     return text(filter.isSet() ? 'letters.none-fit' : `letters.none.${state}`);
   }
 
+  /** The buttons for the order and the export. */
+  function tools() {
+    const isOldestFirst = filter.order() === 'oldest';
+    const queries = () =>
+      chosen !== 'all' && chosen.size > 0 ? ids().map((id) => ({ message_id: id })) : [queryOf(filter.current())];
+    return html`
+      <button type="button" class="button is-small" aria-pressed=${isOldestFirst} @click=${filter.turnAround}>
+        ${text('letters.oldest')}
+      </button>
+      <button
+        type="button"
+        class="button is-small"
+        ?disabled=${list.items.length === 0}
+        @click=${() => startExport(queries(), filter.current().queue)}
+      >
+        ${text('letters.export')}
+      </button>
+    `;
+  }
+
+  /** Shows the server's words about a mistake in the filter, or its hint about a search that may have gone wrong. */
+  function remarks() {
+    if (list.isBusy) return nothing;
+    if (list.isInvalid)
+      return html`<p class="well small" data-tone="bad" id="letters-mistake" role="alert">
+        <strong>${text('filter.invalid')}</strong> <span lang="en">${foreignText(list.failure)}</span>
+      </p>`;
+    if (hint === '' || list.failure !== '') return nothing;
+    return html`<p class="well small" data-tone="warn" id="letters-hint" role="status" lang="en">
+      ${foreignText(hint)}
+    </p>`;
+  }
+
   return {
     load,
+    isInvalid: () => list.isInvalid,
     refresh: () => void read(),
     /** Call this when the dead letters have changed. Reloads the list unless that would disturb the user. */
     onChange() {
@@ -204,24 +238,24 @@ export function createLetters(page, filter, sum) {
     },
     tryAgain: list.tryAgain,
     view() {
-      const { message_id: one } = filter.current();
+      const { message_id: one, queue } = filter.current();
+      // The page of a queue saves room by keeping the filter inside this panel, with its tabs in place of the title.
+      const isOfQueue = queue !== undefined;
       const reason = whyNot(page);
-      const order = html`
-        ${reason && html`<p class="note">${reason}</p>`}
-        <button type="button" class="button is-small to-end" aria-pressed=${isOldestFirst} @click=${turnAround}>
-          ${text('letters.oldest')}
-        </button>
+      const head = html`
+        ${isOfQueue ? filter.tabs() : nothing} ${reason && html`<p class="note why-not">${reason}</p>`}
+        <div class="line to-end">${tools()}</div>
       `;
       return panel(
         'letters',
         text(TITLES[filter.current().state]),
-        { isBusy: list.isBusy, head: order },
+        { isBusy: list.isBusy, head },
         html`
+          ${isOfQueue ? filter.view() : nothing} ${remarks()}
           ${canChoose() && list.items.length > 0 ? chooseBar() : nothing}
           <p class="changed well small" data-tone="info" role="status" ?hidden=${!hasChanged}>
             ${text('letters.changed')} ${button(text('letters.update'), () => read(true), 'link')}
           </p>
-          ${hint && !list.isBusy && list.failure === '' ? html`<p class="well small" data-tone="warn" id="letters-hint" lang="en">${foreignText(hint)}</p>` : nothing}
           <ul class="list" id="letter-list">
             ${list.isBusy && list.items.length === 0 ? bones('bone', 6) : repeat(list.items, keyOf, row)}
           </ul>
@@ -229,146 +263,6 @@ export function createLetters(page, filter, sum) {
           ${unread > 0 && !list.isBusy && list.failure === '' ? html`<p class="well small" id="letters-unread">${count('search.unread', unread)}</p>` : nothing}
           ${one && list.items.length === 0 && !list.isBusy ? wideButton(text('messages.open-id'), () => page.openLetter(one)) : nothing}
           ${list.next === null ? nothing : wideButton(text('more'), list.more)}
-        `,
-      );
-    },
-  };
-}
-
-const FEW = 6;
-/** The maximum number of kinds listed per cause, most frequent first. */
-const NAMED_KINDS = 2;
-
-const causeOf = (/** @type {LetterGroup} */ { cause_key: key }) => key;
-
-/** Dead letters grouped by cause. @param {Desk} page @param {FilterForm} filter */
-export function createGroups(page, filter) {
-  const { formats } = page;
-  const { text, count } = page.text;
-  let showsAll = false;
-  /** @type {Set<string>} */
-  const foreignCauses = new Set();
-  /** The current filter without its cause, so that selecting one cause does not hide the others. */
-  const others = () => changeFilter(filter.current(), { message_id: undefined, cause_key: undefined });
-  const list = createList(page, causeOf, async (asked, signal) => {
-    const query = { ...others(), ...asked };
-    const { groups, next } = /** @type {LetterGroupPage} */ (await ask('/v0/dead-letters/groups', query, signal));
-    for (const { cause_key: key, cause } of groups) filter.causes.set(key, cause);
-    for (const { cause_key: key, queues } of groups) if (queues) foreignCauses.add(key);
-    return { items: groups, next };
-  });
-
-  function showMore() {
-    if (showsAll) list.more();
-    showsAll = true;
-    page.draw();
-  }
-
-  /** Omits the date if it is today. @param {string} iso */
-  const timeOf = (iso) =>
-    new Date(iso).toDateString() === new Date().toDateString() ? formats.time(iso) : formats.dateTime(iso);
-
-  /** Buttons for the largest kinds of a cause, or for its queues if it has any. @param {LetterGroup} group */
-  function parts({ kinds, queues }) {
-    if (filter.current().queue !== undefined) return nothing;
-    const field = queues ? 'queue' : 'kind';
-    const all = (queues ?? kinds).map((of) => ({ name: 'queue' in of ? of.queue : of.kind, n: of.count }));
-    const pill = (/** @type {(typeof all)[number]} */ { name, n }) =>
-      html`<button
-        type="button"
-        class="pill"
-        title=${text(`groups.only-${field}`)}
-        @click=${() => filter.change({ [field]: name })}
-      >
-        ${foreignText(name)} ${all.length > 1 ? formats.number(n) : nothing}
-      </button>`;
-    return html`<p class="group-kinds cluster">
-      ${all
-        .toSorted((a, b) => b.n - a.n)
-        .slice(0, NAMED_KINDS)
-        .map(pill)}
-      ${all.length > NAMED_KINDS ? html`<span class="note">${count(`groups.more-${field}s`, all.length - NAMED_KINDS)}</span>` : nothing}
-    </p>`;
-  }
-
-  /** @param {LetterGroup} group */
-  function row(group) {
-    const { cause_key: key, cause, count: n, first_died_at: first, last_died_at: last, example } = group;
-    const { state, cause_key: chosen } = filter.current();
-    const choose = () => filter.change({ cause_key: chosen === key ? undefined : key, message_id: undefined });
-    const sources = group.sources.filter(({ source }) => !group.queues && page.text.notableSource(source));
-    const fits = { ...others(), cause_key: key };
-    const command = {
-      selection: { filter: commandFilter(fits) },
-      scope: text('scope.group'),
-      inWords: filter.inWords(fits),
-    };
-    const how = { className: 'is-small', of: text('groups.of', { cause: cause.slice(0, 120) }) };
-    return html`
-      <li class="group entry" data-outcome="dead">
-        <p class="group-count toned big" title=${count('groups.count', n)}>${formats.number(n)}</p>
-        <div>
-          <h3>
-            <button type="button" class="entry-name" aria-pressed=${chosen === key} @click=${choose}>
-              ${foreignText(cause === '' ? text('groups.no-text') : cause)}
-            </button>
-          </h3>
-          ${parts(group)}
-          <p class="note" title="${formats.dateTime(first)} – ${formats.dateTime(last)}">
-            ${page.text.reason(group)}
-            ${sources.map((of) => html`· ${foreignText(page.text.source(of.source))} (${formats.number(of.count)}) `)} ·
-            ${timeOf(first)} – ${timeOf(last)}
-          </p>
-          <p class="note clamp">
-            <span class="unseen">${text('groups.example')}</span>
-            ${foreignText((example.title ?? text('messages.unread')).slice(0, 200))}:
-            ${foreignText(example.error_message.slice(0, 400))}
-          </p>
-        </div>
-        <div class="group-actions line">${commandButtons(page, state, command, how)}</div>
-      </li>
-    `;
-  }
-
-  function note() {
-    const { length } = list.items;
-    if (length === 0) return '';
-    return list.next === null ? count('groups.groups', length) : text('groups.many', { n: length });
-  }
-
-  function said() {
-    if (list.failure !== '' || list.isBusy || list.items.length > 0) return list.failure;
-    return text(filter.isSet() || filter.current().state !== 'dead' ? 'groups.none' : 'groups.good');
-  }
-
-  return {
-    load: () => void list.load(),
-    tryAgain: list.tryAgain,
-    /** Whether the chosen cause belongs to the letters of other programs. */
-    isForeign: () => foreignCauses.has(filter.current().cause_key ?? ''),
-    /** The number of dead letters that match the filter, or undefined if some may be on pages that are not loaded yet. */
-    sum: () => {
-      const { cause_key: chosen } = filter.current();
-      const counted = list.items.filter(({ cause_key: key }) => chosen === undefined || key === chosen);
-      if (list.next !== null && (chosen === undefined || counted.length === 0)) return undefined;
-      return counted.reduce((sum, { count: n }) => sum + n, 0);
-    },
-    view() {
-      const { cause_key: chosen } = filter.current();
-      const few = list.items.filter(({ cause_key: key }, index) => index < FEW || key === chosen);
-      const shown = showsAll ? list.items : few;
-      const digits = formats.number(Math.max(0, ...shown.map(({ count: n }) => n))).length;
-      const hasMore = list.next !== null || shown.length < list.items.length;
-      return panel(
-        'groups',
-        text('groups.title'),
-        { isBusy: list.isBusy, head: html`<p class="note">${note()}</p>` },
-        html`
-          <ul class="list" id="group-list" .style=${`--digits: ${digits}`}>
-            ${list.isBusy && list.items.length === 0 ? bones('bone', 5) : repeat(shown, causeOf, row)}
-          </ul>
-          ${stateOf('groups-state', said())}
-          ${hasMore ? wideButton(text(showsAll ? 'more' : 'groups.show-all'), showMore) : nothing}
         `,
       );
     },

@@ -20,9 +20,9 @@ function showConnection(state, said) {
  * @template {{ as_of: string }} Answer
  * @param {import('../view/session.js').SessionPage} page
  * @param {{ read: (signal: AbortSignal) => Promise<Answer>, onAnswer: (answer: Answer, wasAway: boolean) => void,
- *   logIn?: string }} how `logIn` is the notice that asks for a login
+ *   logIn?: string, isBrokerDown?: () => boolean }} how `logIn` is the notice that asks for a login
  */
-export function pollWithNotice(page, { read, onAnswer, logIn = page.text.text('login.private') }) {
+export function pollWithNotice(page, { read, onAnswer, logIn = page.text.text('login.private'), isBrokerDown }) {
   const { notices, session } = page;
   const { text } = page.text;
   /** @type {'login' | 'answer' | undefined} */
@@ -33,7 +33,6 @@ export function pollWithNotice(page, { read, onAnswer, logIn = page.text.text('l
     onAnswer(answer) {
       page.clock.saw(answer.as_of);
       notices.hide('away');
-      showConnection('live', text('connection.live'));
       onAnswer(answer, lacks !== undefined);
       lacks = undefined;
     },
@@ -50,6 +49,12 @@ export function pollWithNotice(page, { read, onAnswer, logIn = page.text.text('l
         notices.show('away', { tone: 'bad', text: whyStale(page, poll), action });
       }
     },
+  });
+  // Another poll may be the one that learns of an outage, so each redraw updates the indicator.
+  page.drawings.add(() => {
+    if (poll.answeredAt === '' || lacks !== undefined) return;
+    if (isBrokerDown?.()) showConnection('waiting', page.text.known('connection.outage', ''));
+    else showConnection('live', text('connection.live'));
   });
   // The next response may take a while, and what went wrong before the login no longer applies.
   session.onChange((how) => {

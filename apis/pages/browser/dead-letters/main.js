@@ -1,6 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';
+import { listTexts } from '../text/list-texts.js';
 import { has } from '../text/project.js';
 import { onDemand, whenLoaded } from '../view/dialog.js';
 import { kindLink } from '../view/hash-link.js';
@@ -10,11 +11,12 @@ import { ask } from '../view/request.js';
 import { createSearchBox } from '../view/search-box.js';
 import { startDrawing, withSession } from '../view/session.js';
 import { startBalance } from './balance.js';
+import { createGroups } from './causes.js';
 import { withCommands } from './commands.js';
 import { EVERY } from './components.js';
 import { createCounts } from './counts.js';
 import { createFilter, hasRetrying } from './filter.js';
-import { createGroups, createLetters } from './letters.js';
+import { createLetters } from './letters.js';
 import { createOperations } from './operations.js';
 import { startQueue } from './queue.js';
 
@@ -25,7 +27,7 @@ import { startQueue } from './queue.js';
 if (location.hash === '#lanes')
   location.replace(`${kindLink({ name: new URLSearchParams(location.search).get('kind') ?? undefined })}#lanes`);
 
-const base = startPage(/** @type {DeskTexts} */ (deskTexts));
+const base = startPage(/** @type {DeskTexts} */ ({ ...deskTexts, ...listTexts }));
 /** @type {import('./components.js').Desk} */
 const page = withCommands(withSession(base, { why: base.text.text('login.why') }), (operation) => {
   operations.onStarted(operation);
@@ -60,22 +62,28 @@ const letters = createLetters(page, filter, groups.sum);
 const counts = createCounts(page, filter, () => {
   if (!hasRetrying(filter.current())) return;
   letters.onChange();
-  groups.load();
+  groups.refresh();
 });
 const balance = startBalance(page);
 const operations = createOperations(page, filter);
-const queue = startQueue(page, (summary, hasChanged) => {
+const chosenQueue = () => filter.current().queue;
+const loadHealth = whenLoaded(page, async () => (await import('../desk/health.js')).createHealth(page, chosenQueue));
+/** Only a desk with the letters of other programs asks for their problems. */
+const health = () => (document.body.dataset.queues === undefined ? undefined : loadHealth());
+const queue = startQueue(page, onSummary, () => health()?.isBrokerDown() ?? false);
+
+/** @param {import('./filter.js').LetterSummary} summary @param {boolean} hasChanged */
+function onSummary(summary, hasChanged) {
   filter.onSummary(summary);
   if (hasChanged) {
     letters.onChange();
-    groups.load();
+    groups.refresh();
   } else {
     letters.tryAgain();
     groups.tryAgain();
   }
-});
+}
 
-const chosenQueue = () => filter.current().queue;
 const loadHead = whenLoaded(page, async () => (await import('../desk/head.js')).createQueueHead(page, chosenQueue));
 /** @type {ReturnType<typeof loadHead>} */
 let ofQueue;
@@ -90,26 +98,48 @@ const searchBox = createSearchBox(page);
 const oneColumn = matchMedia('(max-width: 1080px)');
 oneColumn.addEventListener('change', page.draw);
 
+/** @param {unknown} main @param {unknown} side */
+const columns = (main, side) => html`
+  <div class="columns">
+    <div class="column stack">${main}</div>
+    <div class="column stack">${side}</div>
+  </div>
+`;
+
+/** @param {unknown} explanation */
+function pageOfQueue(explanation) {
+  const [head, chart, causes, list] = [ofQueue?.head(health()), ofQueue?.chart(), groups.view(), letters.view()];
+  const rest = [operations.view(), ofQueue?.retries(), queue.audit()];
+  if (oneColumn.matches) return [head, causes, explanation, list, chart, rest];
+  return [head, columns([causes, explanation, list], [chart, rest])];
+}
+
+/** @param {unknown} explanation */
+function pageOfAll(explanation) {
+  const head = [health()?.outage(), explanation];
+  const first = [groups.view(), filter.view(), groupPanels(), letters.view()];
+  const totals = has('sources') ? balance.view(searchBox) : [searchBox, balance.view()];
+  const aside = [operations.view(), hasSchedules ? loadSchedules()?.() : nothing, queue.view(), queue.audit()];
+  if (oneColumn.matches) return [head, first, totals, aside];
+  return has('sources') ? [head, totals, columns(first, aside)] : [head, columns(first, [totals, aside])];
+}
+
+const title = document.title;
 startDrawing(page, () => {
-  const isOfQueue = chosenQueue() !== undefined;
+  const name = chosenQueue();
+  const isOfQueue = name !== undefined;
+  document.title = isOfQueue ? `${name} · ${title}` : title;
+  document.body.classList.toggle('of-queue', isOfQueue);
   if (isOfQueue) ofQueue = loadHead();
+  ofQueue?.followQueue();
+  health()?.followQueue();
   const isExplained = filter.current().state !== 'discarded' && (isOfQueue || groups.isForeign());
   if (isExplained) explain = loadExplanation();
-  const explanation = explain?.(isExplained);
-  const head = isOfQueue ? ofQueue?.head(explanation) : [ofQueue?.head(nothing), explanation];
-  const first = [groups.view(), filter.view(), isOfQueue ? nothing : groupPanels(), letters.view()];
-  const ofAll = has('sources') ? balance.view(searchBox) : [searchBox, balance.view()];
-  const totals = isOfQueue ? nothing : ofAll;
-  const schedules = hasSchedules && !isOfQueue ? loadSchedules()?.() : nothing;
-  const aside = [ofQueue?.retries(), operations.view(), schedules, queue.view()];
-  if (oneColumn.matches) return [head, first, totals, aside];
-  return html`
-    ${head} ${has('sources') ? totals : nothing}
-    <div class="columns">
-      <div class="column stack">${first}</div>
-      <div class="column stack">${has('sources') ? nothing : totals} ${aside}</div>
-    </div>
-  `;
+  const explanation = explain?.(isExplained, isOfQueue && groups.areTelling());
+  // The buttons of a group would not act on what a mistyped filter seems to select.
+  const shown = letters.isInvalid() ? nothing : explanation;
+  // Each page has its own template, so that Lit never reuses a panel of one for the other.
+  return isOfQueue ? html`${pageOfQueue(shown)}` : html`${pageOfAll(shown)}`;
 });
 scrollToSection(page);
 

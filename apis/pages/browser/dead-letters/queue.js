@@ -1,4 +1,4 @@
-import { html } from 'lit-html';
+import { html, nothing } from 'lit-html';
 import { has } from '../text/project.js';
 import { onDemand } from '../view/dialog.js';
 import { panel } from '../view/html.js';
@@ -13,8 +13,9 @@ import { pollWithNotice } from './main-poll.js';
  * Polls the dead letter counts. The same requests drive the connection indicator.
  * @param {Desk} page
  * @param {(summary: LetterSummary, hasChanged: boolean) => void} onAnswer `hasChanged` means that the lists need a reload
+ * @param {() => boolean} isBrokerDown
  */
-export function startQueue(page, onAnswer) {
+export function startQueue(page, onAnswer, isBrokerDown) {
   const { text, count } = page.text;
   /** @type {LetterSummary | undefined} */
   let summary;
@@ -22,6 +23,7 @@ export function startQueue(page, onAnswer) {
   const poll = pollWithNotice(page, {
     read: async (signal) => /** @type {LetterSummary} */ (await ask('/v0/dead-letters/summary', {}, signal)),
     logIn: text('login.to-read'),
+    isBrokerDown,
     onAnswer(answer, wasAway) {
       const hasChanged = summary !== undefined && JSON.stringify(summary.sources) !== JSON.stringify(answer.sources);
       summary = answer;
@@ -56,14 +58,15 @@ export function startQueue(page, onAnswer) {
     load: poll.now,
     view() {
       const button = operatorButton(page, 'rebuild', rebuild, { className: 'is-small', isDirect: true });
-      const audit = html`
-        <button type="button" class="button is-small" aria-haspopup="dialog" @click=${() => showAudit(page)}>
-          ${text('show')}
-        </button>
-      `;
       const hasQueue = has('broker') && has('jobs') && summary?.broker !== false;
-      if (!hasQueue || page.session.isMember()) return aside('audit', audit);
-      return [aside('queue', [html`<p>${holds()}</p>`, button]), aside('audit', audit)];
+      return hasQueue && !page.session.isMember() ? aside('queue', [html`<p>${holds()}</p>`, button]) : nothing;
     },
+    audit: () =>
+      aside(
+        'audit',
+        html`<button type="button" class="button is-small" aria-haspopup="dialog" @click=${() => showAudit(page)}>
+          ${text('show')}
+        </button>`,
+      ),
   };
 }

@@ -19,6 +19,8 @@ const EVERY = 4_000;
 const SAMPLE_SECONDS = 30;
 /** With fewer messages, a sample only reveals the strongest differences. */
 const SMALL_SAMPLE = 100;
+/** More groups than this would push the letters out of view. */
+const FEW = { alone: 4, belowCauses: 2 };
 
 /** Returns the view. It only asks the server while `isShown`. @param {Desk} desk @param {FilterForm} filter */
 export function createExplanation(desk, filter) {
@@ -33,6 +35,7 @@ export function createExplanation(desk, filter) {
   /** When the running sample began, according to `performance.now()`. @type {number | undefined} */
   let samplingSince;
   let sampleFailure = '';
+  let showsAll = false;
 
   /** The other filters would hide the remaining groups once one is chosen. */
   function scope() {
@@ -82,21 +85,15 @@ export function createExplanation(desk, filter) {
       unsampled > 0 && count('sample.unsampled', unsampled),
     ].map((note) => (note ? html`<p class="well small" data-tone="warn">${note}</p>` : nothing));
 
-  /** @param {Explanation} of */
-  function sampling(of) {
+  function sampling() {
     if (scope().queue === undefined) return nothing;
     const seconds = samplingSince === undefined ? undefined : (performance.now() - samplingSince) / 1_000;
     const label = text('sample.take', { seconds: SAMPLE_SECONDS });
     const disabledReason = seconds === undefined ? undefined : text('sample.running');
-    return html`<div class="line sampling" id="sampling">
-        ${operatorButton(desk, 'run', () => void takeSample(), { className: 'is-small', isDirect: true, label, disabledReason })}
-        ${
-          seconds === undefined
-            ? html`<p class="note">${of.suggests_sample ? text('sample.suggested') : ''}</p>`
-            : html`<progress max=${SAMPLE_SECONDS} value=${seconds} aria-label=${text('sample.running')}></progress>`
-        }
-      </div>
-      ${sampleFailure && html`<p class="well small" data-tone="bad" role="alert">${foreignText(sampleFailure)}</p>`}`;
+    return html`<div class="line to-end" id="sampling">
+      ${seconds === undefined ? nothing : html`<progress max=${SAMPLE_SECONDS} value=${seconds} aria-label=${text('sample.running')}></progress>`}
+      ${operatorButton(desk, 'run', () => void takeSample(), { className: 'is-small is-plain', isDirect: true, label, disabledReason })}
+    </div>`;
   }
 
   /** @param {string | null} time */
@@ -117,33 +114,43 @@ export function createExplanation(desk, filter) {
     return text('explanation.compared', { letters, evidence });
   }
 
+  /** @param {Explanation['groups'][number]} group */
+  const isChosen = ({ where }) => JSON.stringify(filter.current().where) === JSON.stringify(where);
+
   /** @param {Explanation['groups'][number]} group @param {Explanation} of */
-  function row({ where, letters, retrying, recovered, sampled, after_deploy: deploy }, of) {
-    const isChosen = JSON.stringify(filter.current().where) === JSON.stringify(where);
+  function row(group, of) {
+    const { where, letters, retrying, recovered, sampled, after_deploy: deploy } = group;
     const state = retrying > 0 ? scope().state : 'dead';
     const choose = () =>
-      filter.change({ ...(isChosen ? { where: undefined } : { where, state }), q: undefined, message_id: undefined });
+      filter.change({
+        ...(isChosen(group) ? { where: undefined } : { where, state }),
+        q: undefined,
+        message_id: undefined,
+      });
     const fits = changeFilter({ state: 'dead' }, { ...scope(), state, where });
     const command = {
       selection: { filter: commandFilter(fits) },
       scope: text(retrying > 0 ? 'explanation.scope-retrying' : 'explanation.scope'),
       inWords: filter.inWords(fits),
     };
+    const notes = [
+      of.recovered > 0 && text('explanation.recovered', { n: formats.number(recovered) }),
+      of.compared_with.includes('sample') && text('explanation.sampled', { n: formats.number(sampled) }),
+      retrying > 0 && text('explanation.retrying', { n: formats.number(retrying) }),
+    ];
     return html`<li class="group entry" data-outcome="dead">
       <p class="group-count toned big">${of.estimated ? '~' : ''}${formats.number(letters)}</p>
       <div>
         <h3>
-          <button type="button" class="entry-name conditions" aria-pressed=${isChosen} @click=${choose}>
+          <button type="button" class="entry-name conditions" aria-pressed=${isChosen(group)} @click=${choose}>
             ${where.map((one) => html`<code>${foreignText(one)}</code> `)}
           </button>
         </h3>
-        <p class="note">${of.recovered > 0 ? text('explanation.recovered', { n: formats.number(recovered) }) : ''}</p>
-        ${of.compared_with.includes('sample') ? html`<p class="note">${text('explanation.sampled', { n: formats.number(sampled) })}</p>` : nothing}
-        ${retrying > 0 ? html`<p class="note">${text('explanation.retrying', { n: formats.number(retrying) })}</p>` : nothing}
+        <p class="note">${notes.filter(Boolean).join(' · ')}</p>
         ${afterDeploy(deploy)}
       </div>
       <div class="group-actions line">
-        ${commandButtons(desk, 'dead', command, { className: 'is-small', of: where.join(' '), areForeign: true })}
+        ${commandButtons(desk, 'dead', command, { className: 'is-small is-plain', of: where.join(' '), areForeign: true })}
       </div>
     </li>`;
   }
@@ -164,22 +171,52 @@ export function createExplanation(desk, filter) {
           )}
         </ul>`;
 
-  /** @param {Explanation} of */
-  function content(of) {
-    const { letters, recovered, unexplained, frequent, unread } = of;
-    if (letters === 0)
-      return html`<p class="note">
-        ${text(scope().state === 'retrying' ? 'explanation.none-retrying' : 'explanation.none')}
-      </p>`;
+  function whyEmpty() {
+    const { state, queue: _queue, ...narrowing } = scope();
+    if (Object.values(narrowing).some(Boolean)) return text('explanation.none-fit');
+    return text(state === 'retrying' ? 'explanation.none-retrying' : 'explanation.none');
+  }
+
+  /** Returns the sentences that say how to read the counts. @param {Explanation} of */
+  function caveats({ letters, groups, frequent, unexplained, unread, unknown_fates: unknown, ...of }) {
+    const sumOf = (/** @type {Explanation['groups']} */ some) => some.reduce((sum, group) => sum + group.letters, 0);
+    const overlaps = groups.length > 1 && sumOf(groups) > letters - unexplained;
+    const { q, where, message_id: id } = filter.current();
+    const isNarrowed = Boolean(q ?? id) || (where !== undefined && ![...groups, ...frequent].some(isChosen));
+    return [
+      (overlaps || (frequent.length > 1 && sumOf(frequent) > unexplained)) && text('explanation.overlap'),
+      isNarrowed && text('explanation.unfiltered'),
+      unread > 0 && count('explanation.unread', unread),
+      unknown > 0 && count('explanation.unknown', unknown),
+      of.estimated && text('explanation.estimated'),
+      of.suggests_sample && scope().queue !== undefined && text('sample.suggested'),
+    ].filter(Boolean);
+  }
+
+  function toggleAll() {
+    showsAll = !showsAll;
+    desk.draw();
+  }
+
+  /** @param {Explanation} of @param {number} few */
+  function content(of, few) {
+    const { letters, recovered, unexplained, groups, frequent } = of;
+    if (letters === 0) return html`<p class="note">${whyEmpty()}</p>`;
     const isCompared = recovered > 0 || of.compared_with.includes('sample');
     const why = frequent.length > 0 ? text('explanation.frequent') : isCompared ? text('explanation.chance') : '';
+    const all = [...groups, ...frequent];
+    const isListed = (/** @type {(typeof all)[number]} */ group) =>
+      showsAll || all.indexOf(group) < few || isChosen(group);
+    const more = html`<button type="button" class="link" aria-expanded=${showsAll} @click=${toggleAll}>
+      ${showsAll ? text('explanation.fewer') : text('explanation.all', { n: all.length })}
+    </button>`;
     return html`<div class="stack">
-      <p class="small">${headline(of)}</p>
-      ${of.sample ? sampleNotes(of.sample) : nothing} ${of.groups.length === 0 ? afterDeploy(of.after_deploy) : nothing}
+      ${sampleFailure && html`<p class="well small" data-tone="bad" role="alert">${foreignText(sampleFailure)}</p>`}
+      ${of.sample ? sampleNotes(of.sample) : nothing} ${groups.length === 0 ? afterDeploy(of.after_deploy) : nothing}
       ${of.failed_in_row ? html`<p class="well small" data-tone="warn">${text('explanation.in-row')}</p>` : nothing}
-      ${list('explained', of.groups, of)}
-      ${unexplained > 0 ? html`<p class="small">${count('explanation.unexplained', unexplained)} ${why}</p>` : nothing}
-      ${sampling(of)} ${list('frequent', frequent, of)}
+      ${list('explained', groups.filter(isListed), of)}
+      ${unexplained > 0 ? html`<p class="small">${count('explanation.unexplained', unexplained)} ${frequent.length === 0 || frequent.some(isListed) ? why : ''}</p>` : nothing}
+      ${list('frequent', frequent.filter(isListed), of)}
       ${
         of.shared.length > 0
           ? html`<p class="note conditions">
@@ -187,17 +224,15 @@ export function createExplanation(desk, filter) {
             </p>`
           : nothing
       }
-      ${unread > 0 ? html`<p class="note">${count('explanation.unread', unread)}</p>` : nothing}
-      ${of.unknown_fates > 0 ? html`<p class="note">${count('explanation.unknown', of.unknown_fates)}</p>` : nothing}
-      ${of.estimated ? html`<p class="note">${text('explanation.estimated')}</p>` : nothing}
+      <p class="note">${[headline(of), ...caveats(of)].join(' ')} ${all.length > few ? more : nothing}</p>
     </div>`;
   }
 
-  return (/** @type {boolean} */ isShown) => {
+  return (/** @type {boolean} */ isShown, isBelowCauses = false) => {
     const isViewer = desk.session.isViewer();
     const wanted = isShown && isViewer ? JSON.stringify(scope()) : '';
     if (asked !== wanted) {
-      [asked, found, sampleFailure] = [wanted, undefined, ''];
+      [asked, found, sampleFailure, showsAll] = [wanted, undefined, '', false];
       (wanted === '' ? poll.stop : poll.now)();
     }
     if (!isShown) return nothing;
@@ -209,8 +244,8 @@ export function createExplanation(desk, filter) {
     return panel(
       'explanation',
       text('explanation.title'),
-      { isBusy },
-      html`${isViewer ? found && content(found) : login}
+      { isBusy, head: isViewer && found?.letters ? sampling() : nothing },
+      html`${isViewer ? found && content(found, isBelowCauses ? FEW.belowCauses : FEW.alone) : login}
       ${
         isBusy
           ? html`<ul class="list">

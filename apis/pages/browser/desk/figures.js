@@ -4,16 +4,31 @@ import { foreignText } from '../view/html.js';
 
 /** @import { Queue } from '../../../web/desk/queue-schema.ts' */
 /** @typedef {import('../view/page.js').Page<typeof import('../text/texts.js').texts & typeof import('../text/queue-texts.js').queueTexts>} QueuePage */
+/** @import { Overview, Problem } from '../../../web/status/schema.ts' */
+
+export const UNKNOWN = { tone: 'none', symbol: 'unknown' };
 
 export const FIGURES = /** @type {const} */ (['dead', 'retrying', 'success', 'consumers']);
 
-/** @param {Queue} queue */
-export function lookOf({ dead, known = 0, retrying, hazards, retry_control: control }) {
-  if (hazards.some(({ verdict }) => verdict === 'refuse')) return { tone: 'bad', symbol: 'dead' };
+/** @param {Pick<Overview, 'problems'>} overview */
+export const hasOutage = ({ problems }) => problems.some(({ code }) => code === 'broker_unavailable');
+
+/** @param {Queue} queue @param {readonly Problem[]} problems those that affect the queue, without its dead letters */
+export function lookOf({ dead, known = 0, retrying, hazards, retry_control: control, unread }, problems) {
+  const has = (/** @type {Problem['severity']} */ wanted) => problems.some(({ severity }) => severity === wanted);
+  if (has('problem') || hazards.some(({ verdict }) => verdict === 'refuse')) return { tone: 'bad', symbol: 'dead' };
   const waits = hazards.some(({ verdict }) => verdict === 'wait');
-  if (dead > known || control || (waits && retrying > 0)) return { tone: 'warn', symbol: 'alert' };
+  if (has('warning') || dead > known || control || unread || (waits && retrying > 0))
+    return { tone: 'warn', symbol: 'alert' };
+  if (has('unknown')) return UNKNOWN;
   return waits ? { tone: 'none', symbol: 'info' } : { tone: 'good', symbol: 'succeeded' };
 }
+
+/** Says that the figures lack the letters that are still in RabbitMQ. @param {Pick<QueuePage, 'text'>} page @param {Queue} queue */
+export const unreadNotes = ({ text: { count } }, { unread = [] }) =>
+  unread.map(({ queue, letters, is_shared: isShared }) =>
+    foreignText(count(isShared ? 'queues.unread.shared' : 'queues.unread', letters, { queue })),
+  );
 
 /**
  * @param {Pick<QueuePage, 'text' | 'formats'>} page @param {Queue} queue

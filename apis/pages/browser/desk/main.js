@@ -2,7 +2,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { pollWithNotice } from '../dead-letters/main-poll.js';
-import { LOOKS, problemNote, verdictBanner } from '../live/overview-row.js';
+import { LOOKS, verdictBanner } from '../live/overview-row.js';
 import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';
 import { liveTexts } from '../text/live-texts.js';
@@ -10,10 +10,21 @@ import { queueTexts } from '../text/queue-texts.js';
 import { queueLink } from '../view/hash-link.js';
 import { foreignText, icon, panel, stateOf, wideButton, withValue } from '../view/html.js';
 import { startPage } from '../view/page.js';
+import { problemNote } from '../view/problem.js';
 import { ask } from '../view/request.js';
 import { createSearchBox } from '../view/search-box.js';
 import { startDrawing, withSession } from '../view/session.js';
-import { deathsOf, FIGURES, figuresOf, hazardText, lookOf, ownersOf } from './figures.js';
+import {
+  deathsOf,
+  FIGURES,
+  figuresOf,
+  hasOutage,
+  hazardText,
+  lookOf,
+  ownersOf,
+  UNKNOWN,
+  unreadNotes,
+} from './figures.js';
 import { controlNote } from './retry-controls.js';
 
 /** @import { Queue, QueueList } from '../../../web/desk/queue-schema.ts' */
@@ -45,7 +56,18 @@ const poll = pollWithNotice(page, {
     return { as_of, queues, overview: /** @type {Overview} */ (overview) };
   },
   onAnswer: (answer) => (known = answer),
+  isBrokerDown: () => known !== undefined && hasOutage(known.overview),
 });
+
+/** @param {Queue} queue */
+function lookNow(queue) {
+  const { problems = [] } = known?.overview ?? {};
+  const names = [queue.queue, ...queue.dead_letter_queues];
+  const own = problems.filter(({ name }) => name !== undefined && names.includes(name));
+  const look = lookOf(queue, own);
+  // During an outage, we cannot know that no letters have died.
+  return look.tone === 'good' && hasOutage({ problems }) ? UNKNOWN : look;
+}
 
 /** @param {NonNullable<typeof known>} of */
 function verdict({ queues, overview }) {
@@ -55,13 +77,14 @@ function verdict({ queues, overview }) {
   const problems = [
     ...new Map(all.filter(({ code }) => code !== 'dead_letters').map((one) => [one.text, one])).values(),
   ];
-  const affected = queues.filter((queue) => ['bad', 'warn'].includes(lookOf(queue).tone)).length;
+  const affected = queues.filter((queue) => ['bad', 'warn'].includes(lookNow(queue).tone)).length;
   const sum = (/** @type {'dead' | 'retrying'} */ field) =>
     page.formats.number(queues.reduce((all, queue) => all + queue[field], 0));
   const look = affected > 0 && LOOKS[overview.verdict].tone !== 'bad' ? 'warning' : overview.verdict;
   const ofSystem = look === 'ok' || look === 'unknown' ? text(`verdict.${look}`) : text('verdict.system');
   const others = problems.length - MAX_PROBLEMS;
-  return verdictBanner(look, affected > 0 ? count('queues.attention', affected) : ofSystem, [
+  const title = affected > 0 ? count('queues.attention', affected) : ofSystem;
+  return verdictBanner(look, hasOutage(overview) ? text('connection.outage') : title, [
     html`<p>${text('queues.totals', { dead: sum('dead'), retrying: sum('retrying') })}</p>`,
     problems.slice(0, MAX_PROBLEMS).map((problem) => problemNote(page, problem, overview.as_of)),
     others > 0 ? html`<p>${count('verdict.more', others)}</p>` : nothing,
@@ -70,7 +93,7 @@ function verdict({ queues, overview }) {
 
 /** @param {Queue} queue */
 function row(queue) {
-  const { tone, symbol } = lookOf(queue);
+  const { tone, symbol } = lookNow(queue);
   const figures = figuresOf(page, queue);
   const stopping = queue.hazards.filter((hazard) => hazard.verdict !== 'go on');
   /** @param {(typeof FIGURES)[number]} name */
@@ -89,6 +112,7 @@ function row(queue) {
           <a href=${queueLink(queue.queue)}>${foreignText(queue.queue, 'kind-name')}</a> ${ownersOf(page, queue)}
         </p>
         ${queue.retry_control && html`<p class="small">${controlNote(page, queue)}</p>`} ${deathsOf(page, queue)}
+        ${unreadNotes(page, queue).map((note) => html`<p class="small">${note}</p>`)}
         ${stopping.map((hazard) => html`<p class="small">${hazardText(hazard)}</p>`)}
       </div>
     </th>

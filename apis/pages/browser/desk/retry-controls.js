@@ -63,5 +63,5 @@ export function retryControls(page, queue, onChanged) {
         disabledReason,
       }),
   );
-  return html`<div class="cluster to-end" id="retry-controls">${buttons}</div>`;
+  return html`<div class="cluster" id="retry-controls">${buttons}</div>`;
 }

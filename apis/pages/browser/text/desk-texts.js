@@ -13,6 +13,7 @@ export const deskTexts = {
     'See why messages failed, and redrive, edit or discard them.',
     'Veja por que as mensagens falharam, e reenvie, edite ou descarte cada uma.',
   ],
+  'connection.outage': ['RabbitMQ is down', 'RabbitMQ fora do ar'],
   'command-failed': ['Nothing was changed: {why}', 'Nada foi alterado: {why}'],
   'command-unknown': [
     'The server did not respond, so your request may or may not have gone through. Check Operations before you try again.',
@@ -98,20 +99,12 @@ export const deskTexts = {
   'send.given_back': ['Given back', 'Devolvida'],
   'state.deleted': ['Deleted at its source', 'Excluída na origem'],
 
-  'filter.title': ['Filters', 'Filtros'],
   'filter.states': ['State', 'Estado'],
-  'filter.search': ['Filter by title, data, error or message ID', 'Filtrar por título, dados, erro ou ID da mensagem'],
-  'filter.search.hint': ['Title, data, error or ID', 'Título, dados, erro ou ID'],
   'filter.reason': ['Reason', 'Motivo'],
   'filter.kind': ['Kind', 'Tipo'],
   'filter.of-kind': ['Kind: {kind}', 'Tipo: {kind}'],
-  'filter.of-queue': ['Queue: {queue}', 'Fila: {queue}'],
-  'filter.any': ['Any', 'Todos'],
-  'filter.died-from': ['Died after', 'Morta depois de'],
-  'filter.died-before': ['Died before', 'Morta antes de'],
   'filter.cause': ['Cause: {cause}', 'Causa: {cause}'],
   'filter.named': ['Name: {title}', 'Nome: {title}'],
-  'filter.where': ['Add a condition, and press Enter', 'Adicione uma condição e tecle Enter'],
   'format.json': ['JSON', 'JSON'],
   'format.text': ['Text', 'Texto'],
   'format.binary': ['Binary', 'Binário'],
@@ -121,90 +114,29 @@ export const deskTexts = {
   'filter.containing': ['Search: {words}', 'Busca: {words}'],
   'filter.from': ['After {time}', 'Depois de {time}'],
   'filter.before': ['Before {time}', 'Antes de {time}'],
-  'filter.without': ['Remove filter “{what}”', 'Remover o filtro “{what}”'],
-  'filter.clear': ['Clear all filters', 'Limpar todos os filtros'],
 
   'groups.title': ['Causes', 'Causas'],
-  'groups.groups': ['{n} {cause|causes, most frequent first}', '{n} {causa|causas, as mais frequentes primeiro}'],
-  'groups.many': ['the {n} most frequent', 'as {n} mais frequentes'],
-  'groups.count': ['{n} dead {letter|letters}', '{n} {mensagem morta|mensagens mortas}'],
-  'groups.no-text': ['No error message', 'Sem mensagem de erro'],
-  'groups.of': ['all with cause {cause}', 'todas com a causa {cause}'],
-  'groups.only-kind': ['Filter by this kind', 'Filtrar por este tipo'],
-  'groups.more-kinds': ['and {n} more {kind|kinds}', 'e mais {n} {tipo|tipos}'],
-  'groups.only-queue': ['Show this queue', 'Mostrar esta fila'],
-  'groups.more-queues': ['and {n} more {queue|queues}', 'e mais {n} {fila|filas}'],
-  'groups.example': ['Example: ', 'Exemplo: '],
-  'groups.show-all': ['Show all causes', 'Mostrar todas as causas'],
-  'groups.none': ['No matching causes.', 'Nenhuma causa corresponde.'],
-  'groups.good': ['No dead letters.', 'Nenhuma mensagem morta.'],
 
   'letters.title': ['Dead letters', 'Mensagens mortas'],
-  'letters.holds-wait': ['Holds a wait', 'Bloqueia uma espera'],
-  'letters.sends': ['{n} {retry or redrive|retries or redrives}', '{n} {reenvio|reenvios}'],
-  'letters.choose': ['Select {title}', 'Selecionar {title}'],
-  'letters.choose-page': ['Select all listed', 'Selecionar todas as listadas'],
-  'letters.none-chosen': ['None selected.', 'Nenhuma selecionada.'],
-  'letters.chosen': ['{n} selected.', '{n} {selecionada|selecionadas}.'],
-  'letters.all': ['All matching selected ({n}).', 'Todas as correspondentes selecionadas ({n}).'],
-  'letters.all.uncounted': ['All matching selected.', 'Todas as correspondentes selecionadas.'],
-  'letters.choose-all': ['Select all matching ({n})', 'Selecionar todas as correspondentes ({n})'],
-  'letters.choose-all.uncounted': ['Select all matching', 'Selecionar todas as correspondentes'],
-  'letters.choose-none': ['Clear selection', 'Limpar a seleção'],
-  'letters.too-many': [
-    'You can select at most {most} one by one. Select all matching instead.',
-    'Você pode selecionar no máximo {most} uma a uma. Selecione todas as correspondentes.',
-  ],
-  'letters.oldest': ['Oldest first', 'Mais antigas primeiro'],
   'letters.changed': ['The list has changed.', 'A lista mudou.'],
   'letters.update': ['Update', 'Atualizar'],
   show: ['Show', 'Mostrar'],
-  'letters.unknown': [
-    'There is no dead letter with this message ID. The message may be stored or still being processed.',
-    'Não há mensagem morta com este ID. A mensagem pode estar gravada ou ainda em processamento.',
-  ],
-  'letters.look-on': [
-    'None found so far. Select “More” to continue the search.',
-    'Nenhuma encontrada até agora. Use “Mais” para continuar a busca.',
-  ],
-  'letters.none-fit': ['No dead letters match these filters.', 'Nenhuma mensagem morta corresponde a estes filtros.'],
-  'letters.none.dead': [
-    'No dead letters. Messages that cannot be processed appear here automatically.',
-    'Nenhuma mensagem morta. Mensagens que não podem ser processadas aparecem aqui automaticamente.',
-  ],
-  'letters.none-retrying': ['No letters match.', 'Nenhuma mensagem corresponde.'],
-  'letters.known': ['Known: {note}', 'Conhecida: {note}'],
   'letters.not-corrected': ['Not corrected: {why}', 'Não corrigida: {why}'],
   'filter.retrying': ['Retrying letters', 'Mensagens em nova tentativa'],
   'filter.dead-or-retrying': ['Dead and retrying letters', 'Mensagens mortas e em nova tentativa'],
-  'letters.none.discarded': ['No discarded messages.', 'Nenhuma mensagem descartada.'],
 
   'action.redrive': ['Redrive', 'Reenviar'],
   'action.discard': ['Discard', 'Descartar'],
   'action.restore': ['Restore', 'Restaurar'],
   'action.edit': ['Edit and redrive', 'Editar e reenviar'],
   'action.correct': ['Correct', 'Corrigir'],
+  'action.all': ['{action} all', '{action} todas'],
   'action.rebuild': ['Rebuild', 'Reconstruir'],
   'scope.this': ['This dead letter', 'Esta mensagem morta'],
   'scope.group': ['All with this cause', 'Todas com esta causa'],
   'scope.filter': ['All that match the filters', 'Todas as que correspondem aos filtros'],
   'scope.every': ['All dead letters', 'Todas as mensagens mortas'],
   'scope.selected': ['{n} selected', '{n} {selecionada|selecionadas}'],
-
-  'queue.title': ['Dead-letter queue', 'Fila de mensagens mortas'],
-  'queue.lead': [
-    'Other systems can read our own dead letters from this queue. Rebuild it to keep only the current dead letters.',
-    'Outros sistemas podem ler as nossas mensagens mortas nesta fila. Reconstrua a fila para manter só as atuais.',
-  ],
-  'queue.holds': ['It holds {n} {message|messages}.', 'Ela tem {n} {mensagem|mensagens}.'],
-  'queue.copies': [
-    '{n} of them {is|are} outdated: redriven, edited or discarded since.',
-    '{n} delas {está desatualizada: já foi reenviada, editada ou descartada|estão desatualizadas: já foram reenviadas, editadas ou descartadas}.',
-  ],
-  'queue.unknown': [
-    'The broker is unavailable, so the size of the queue is unknown.',
-    'O broker está indisponível, então o tamanho da fila é desconhecido.',
-  ],
 
   'audit.title': ['Audit log', 'Auditoria'],
   'audit.lead': [
@@ -216,5 +148,6 @@ export const deskTexts = {
 /**
  * All of the desk's UI strings, including those of lazy-loaded dialogs.
  * @typedef {typeof deskTexts & typeof import('./letter-texts.js').letterTexts & typeof import('./command-texts.js').commandTexts &
- *   typeof import('./audit-texts.js').auditTexts & typeof import('./correction-texts.js').correctionTexts} DeskTexts
+ *   typeof import('./audit-texts.js').auditTexts & typeof import('./correction-texts.js').correctionTexts &
+ *   typeof import('./list-texts.js').listTexts} DeskTexts
  */

@@ -40,10 +40,29 @@ export const queueTexts = {
     'We have no letters of this queue, and read no dead-letter queue that it feeds.',
     'Não temos mensagens desta fila, nem lemos uma fila de mensagens mortas que ela alimente.',
   ],
+  'queues.state.succeeded': ['Nothing is wrong', 'Está tudo certo'],
+  'queues.state.info': ['Cannot take letters', 'Não pode receber mensagens'],
+  'queues.state.alert': ['Needs attention', 'Precisa de atenção'],
+  'queues.state.dead': ['Has a problem', 'Tem um problema'],
+  'queues.state.unknown': ['State unknown', 'Estado desconhecido'],
+  'queues.outage': [
+    'RabbitMQ does not respond. We cannot see new dead letters or consumers, and retries and redrives wait until it is back.',
+    'O RabbitMQ não responde. Não vemos novas mensagens mortas nem consumidores, e as novas tentativas e os reenvios aguardam a volta dele.',
+  ],
+  'queues.unread': [
+    'We have not read {n} {letter|letters} in {queue} yet, so these numbers are incomplete.',
+    'Ainda não lemos {n} {mensagem|mensagens} em {queue}, então estes números estão incompletos.',
+  ],
+  'queues.unread.shared': [
+    'We have not read {n} {letter|letters} in {queue} yet. Other queues use it, too, so we cannot tell how many died here.',
+    'Ainda não lemos {n} {mensagem|mensagens} em {queue}. Outras filas também a usam, então não sabemos quantas morreram aqui.',
+  ],
+  'queues.risks': ['Risks', 'Riscos'],
   'queues.deaths': ['died {n} {time|times}', 'morreu {n} {vez|vezes}'],
   'queues.due': ['retry {when}', 'nova tentativa {when}'],
   'queues.overdue': ['retry is due', 'nova tentativa pendente'],
   'queues.watched': ['sent back, watching', 'reenviada, em observação'],
+  'retries.title': ['Retries', 'Novas tentativas'],
   'retries.pause': ['Pause retries', 'Pausar novas tentativas'],
   'retries.pause.lead': [
     'No retry goes to this queue until you resume them, even after a restart. Redrives go on. Retrying now: {n}.',
@@ -80,6 +99,14 @@ export const queueTexts = {
   ],
   'explanation.none': ['No letters are dead or retrying.', 'Nenhuma mensagem está morta ou em nova tentativa.'],
   'explanation.none-retrying': ['No letters are retrying.', 'Nenhuma mensagem está em nova tentativa.'],
+  'explanation.none-fit': ['No letters match these filters.', 'Nenhuma mensagem corresponde a estes filtros.'],
+  'explanation.overlap': ['Some letters are in several groups.', 'Algumas mensagens estão em mais de um grupo.'],
+  'explanation.unfiltered': [
+    'The groups and their buttons ignore your search and your conditions.',
+    'Os grupos e seus botões ignoram a sua busca e as suas condições.',
+  ],
+  'explanation.all': ['Show all {n} groups', 'Mostrar todos os {n} grupos'],
+  'explanation.fewer': ['Show fewer', 'Mostrar menos'],
   'explanation.dead': ['{n} dead {letter|letters}', '{n} {mensagem morta|mensagens mortas}'],
   'explanation.both': [
     '{dead} dead and {n} retrying {letter|letters}',
@@ -105,8 +132,8 @@ export const queueTexts = {
   ],
   'sample.take': ['Sample live traffic for {seconds} s', 'Amostrar o tráfego por {seconds} s'],
   'sample.suggested': [
-    'This gives stronger evidence. It counts the fields of live messages, and keeps none.',
-    'Isto dá indícios mais fortes. Conta os campos das mensagens que chegam, e não guarda nenhuma.',
+    'A sample gives stronger evidence. It counts the fields of live messages, and keeps none.',
+    'Uma amostra dá indícios mais fortes. Conta os campos das mensagens que chegam, e não guarda nenhuma.',
   ],
   'sample.running': ['A sample is being taken.', 'Uma amostra está sendo colhida.'],
   'sample.empty': [

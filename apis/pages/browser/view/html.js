@@ -8,7 +8,7 @@ const drawn = new WeakSet();
 
 /**
  * Renders into an element. The first call replaces the static placeholder. If rendering removes the focused element, the focus
- * moves to the fallback element in the third argument.
+ * moves to the fallback element in the third argument, or else to the title of its section, or to the parent.
  * @param {HTMLElement} parent @param {unknown} content @param {HTMLElement | null} [otherwise]
  */
 export function draw(parent, content, otherwise) {
@@ -16,10 +16,11 @@ export function draw(parent, content, otherwise) {
   drawn.add(parent);
   const focused = /** @type {HTMLElement | null} */ (document.activeElement);
   const hadFocus = focused !== null && focused !== parent && parent.contains(focused);
+  const title = hadFocus ? focused.closest('section')?.querySelector('h2') : undefined;
   render(content, parent);
   if (!hadFocus || document.activeElement === focused) return;
   // An element loses focus when it is moved, so restore the focus.
-  (parent.contains(focused) ? focused : otherwise)?.focus({ preventScroll: true });
+  [focused, otherwise, title, parent].find((place) => place?.isConnected)?.focus({ preventScroll: true });
 }
 
 /** An icon from `icons.svg`, hidden from screen readers. @param {string} name */
@@ -53,7 +54,7 @@ export const withValue = (use) => (/** @type {Event} */ event) =>
 export const panel = (id, title, { isBusy = false, isStale = false, head }, content) => html`
   <section id=${id} aria-labelledby="${id}-title" aria-busy=${isBusy} data-stale=${isStale}>
     <div class="panel-head cluster">
-      <h2 id="${id}-title">${title}</h2>
+      <h2 id="${id}-title" tabindex="-1">${title}</h2>
       ${head}
     </div>
     ${content}

@@ -42,10 +42,15 @@ export const post = (path, body, headers = {}) =>
     ...(body !== undefined && { body: writeJson(body) }),
   });
 
-/** Downloads a file. A plain link would not send the token. Throws `RequestFailed`. @param {string} path @param {string} name */
-export async function saveFile(path, name) {
-  const answer = await answerTo(path, { signal: AbortSignal.timeout(60_000) });
-  const href = URL.createObjectURL(await answer.blob());
+/** Downloads a file. A plain link would not send the token. Throws `RequestFailed`. @param {string} path */
+export const download = async (path) => (await answerTo(path, { signal: AbortSignal.timeout(60_000) })).blob();
+
+/** @param {string} path @param {string} name */
+export const saveFile = async (path, name) => saveBlob(await download(path), name);
+
+/** @param {Blob} content @param {string} name */
+export function saveBlob(content, name) {
+  const href = URL.createObjectURL(content);
   Object.assign(document.createElement('a'), { href, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
