@@ -34,6 +34,14 @@ const MAIL_ERRORS = [
   'java.net.SocketTimeoutException: Read timed out',
 ];
 
+/** Pretends that the payments arrived over 50 minutes, and ever faster, so that the chart looks like that of a real incident. */
+const SPREAD_DEATHS = `
+  with times as (
+    select message_id, now() - interval '50 minutes' * (1 - sqrt(substring(title from 'pay-(\\d+)')::float8 / ${PAYMENTS.length})) as at
+      from ingestion.messages where died_in = 'billing'
+  ), deaths as (update ingestion.letter_deaths d set died_at = at from times t where t.message_id = d.message_id)
+  update ingestion.messages m set died_at = at from times t where t.message_id = m.message_id and m.state = 'dead'`;
+
 export async function startIncident() {
   const system = await startSystem(installedBroker(), {
     hasOwnQueues: false,
@@ -79,6 +87,10 @@ export async function startIncident() {
     channel.sendToQueue('spring.dlq', body, { messageId: `mail-${n}`, headers });
   }
 
+  await eventually(async () =>
+    expect(await system.get('/v0/queue?name=billing')).toMatchObject({ dead: DEAD.length, retrying: 0 }),
+  );
+  await system.pool.query(SPREAD_DEATHS);
   await eventually(async () => {
     const { queues } = await system.get('/v0/queues');
     expect(queues).toMatchObject([

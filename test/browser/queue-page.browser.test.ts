@@ -81,7 +81,7 @@ describeInChromium('the page of a queue', (chromium) => {
 
     test("they also fit with a framework's errors", async () => {
       const { page } = await visit('queue=mail');
-      await page.locator('#groups').getByText('The mailbox is full').waitFor();
+      await page.locator('#groups h3').getByText('The mailbox is full').waitFor();
       await expectAboveTheFold(page, page.locator('#groups'));
     });
 

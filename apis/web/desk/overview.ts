@@ -22,6 +22,7 @@ const OF_WHOLE_DESK: readonly ProblemType[] = [
   'broker_blocked',
   'data_lost',
   'not_ready',
+  'crashing',
 ];
 /** These stop the reader and the sender of a kind. */
 const OF_LANE: readonly ProblemType[] = ['no_consumer', 'lane_paused'];
@@ -55,7 +56,8 @@ export function overviewOfQueues(facts: Facts, view: QueueView, { kinds, access,
     const withoutDetail = member && detail !== undefined ? { ...found, detail: WITHHELD } : found;
     const isOfOwnKind = found.kinds.length === 0 || found.kinds.some((kind) => ownKinds.has(kind));
     if (OF_WHOLE_DESK.includes(type)) return withoutDetail;
-    if (OF_LANE.includes(type)) return isOfOwnKind ? found : undefined;
+    if (OF_LANE.includes(type) || (type === 'stalled' && found.kind !== undefined))
+      return isOfOwnKind ? found : undefined;
     if (ofPatterns.some((name) => name === queue)) return isOfOwnKind ? withoutDetail : undefined;
     if (operation !== undefined) return isOwnOperation(operation) ? found : undefined;
     if (type === 'known_escalated') return found.queues?.[member ? 'every' : 'some'](access.has) ? found : undefined;
