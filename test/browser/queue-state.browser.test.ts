@@ -100,7 +100,9 @@ describeInChromium('the state of a queue', (chromium) => {
       await eventually(async () =>
         expect((await desk.get('/v0/overview')).problems).toMatchObject([{ code: 'broker_unavailable' }]),
       );
-      const printed = await runCommand('status', settings).catch((error: { stdout: string }) => error.stdout);
+      const printed = await runCommand('status', settings).catch(
+        (error: unknown) => (error as { stdout: string }).stdout,
+      );
       expect(printed).toContain('The broker does not respond.');
       expect(printed).not.toMatch(/unreachable|management|ECONNREFUSED/);
     });
