@@ -86,7 +86,16 @@ test('a received letter shows what its sender has sent, however large it is, but
     requireRole: () => () => (isLoggedIn ? Promise.resolve() : Promise.reject(new ApiError(401, 'NOT_LOGGED_IN', ''))),
   };
   const services = {
-    ...{ kinds, lanes: lanesOf(kinds), pool, guard, logger: silent, maxAttempts: 5, attemptLogTtl: 600_000 },
+    ...{
+      kinds,
+      lanes: lanesOf(kinds),
+      pool,
+      deskPool: pool,
+      guard,
+      logger: silent,
+      maxAttempts: 5,
+      attemptLogTtl: 600_000,
+    },
     attemptLog: { attemptsOf: () => Promise.resolve([]) },
     queues: { readyIn: () => Promise.resolve(0) },
   };

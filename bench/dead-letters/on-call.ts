@@ -44,7 +44,7 @@ const commandsWith = (id: string) => ({
   '`dead-letters explain`': 'dead-letters explain --queue billing',
   '`dead-letters redrive --dry-run`, for that group': `dead-letters redrive ${OF_GROUP} --dry-run`,
   '`dead-letters edit --dry-run`, for that group': `dead-letters edit ${OF_GROUP} --set body.currency=EUR --dry-run`,
-  '`dead-letters discard --dry-run`, for all': 'dead-letters discard --queue billing --reason test --dry-run',
+  '`dead-letters discard --dry-run`, for all': 'dead-letters discard --queue billing --comment test --dry-run',
   '`dead-letters export`, for all': 'dead-letters export --queue billing',
   '`retries list`': 'retries list',
   '`known list`': 'known list',

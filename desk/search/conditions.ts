@@ -74,9 +74,19 @@ const EARLIER_ITEMS = `([${Object.values(MARKS).join('')}][^\t]*\t)*`;
 
 const asPattern = (stored: string): string => stored.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&');
 
-/** `like` rules out most letters quickly, and the regular expression then tells values from paths. */
-const linesMatch = (part: string, pattern: string): string =>
-  `(lower(f.lines) like ${literal(containing(part))} and ${SEARCHED_LINES} ~ ${literal(pattern)})`;
+/**
+ * Each of these tests is several times slower than the one before. The first is for IDs and numbers, whose digits have no case. The
+ * regular expression tells values from paths.
+ */
+function linesMatch(part: string, pattern: string): string {
+  const [caseless = ''] = part.split(/[a-z]/).sort((a, b) => b.length - a.length);
+  const tests = [
+    ...(caseless === '' ? [] : [`strpos(f.lines, ${literal(caseless)}) > 0`]),
+    `lower(f.lines) like ${literal(containing(part))}`,
+    `${SEARCHED_LINES} ~ ${literal(pattern)}`,
+  ];
+  return `(${tests.join(' and ')})`;
+}
 
 function wordInValues(word: string, isExact = false): string {
   const stored = escapeText(folded(word));
@@ -105,5 +115,6 @@ export function wordsInLines(wanted: Wanted, inOtherText?: (word: string) => str
     const ways = [inOtherText?.(word), named && namedValueInLines(named), wordInValues(word, wanted.isExact)];
     return `(${ways.filter((way) => way !== undefined).join(' or ')})`;
   });
-  return `(${conditions.join(' and ') || 'true'})`;
+  // The last word is the least likely to be the name of a field, which every letter would have.
+  return `(${conditions.reverse().join(' and ') || 'true'})`;
 }

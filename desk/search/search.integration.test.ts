@@ -12,7 +12,7 @@ import { explainLetters } from '../explain/letters.ts';
 import { writeFields } from '../store/fields.ts';
 import { insertLetter, type LetterParts } from '../store/letters.fixture.ts';
 import { fieldsTask } from './rebuild.ts';
-import { searchSelection } from './search.ts';
+import { searchSelection, searchWholeSelection } from './search.ts';
 
 const PLAIN = deadLettersOf('billing.dlq');
 const HIDING = deadLettersOf('billing.dlq', { hide: ['email'] });
@@ -55,9 +55,16 @@ async function setUp() {
     find: async (kind: AnyKind, { where = [], q }: { where?: string[]; q?: string }): Promise<string[]> => {
       const kinds = kindsOf(kind);
       const search = { kinds, where: where.map(readWhere), wanted: q ? wantedOf(q) : undefined, readsData: true };
-      const found: string[] = [];
-      for await (const hit of searchSelection({ pool, kinds, signal }, { scope: null }, search))
-        found.push(hit.isUnread ? 'unread' : hit.messageId);
+      const findWith = async (run: typeof searchWholeSelection) => {
+        const found: string[] = [];
+        for await (const hit of run({ pool, kinds, signal }, { scope: null }, search))
+          found.push(hit.isUnread ? 'unread' : hit.messageId);
+        return found;
+      };
+      // The search without an order comes first, so that it also meets the outdated fields.
+      const inAnyOrder = await findWith(searchWholeSelection);
+      const found = await findWith(searchSelection);
+      expect(inAnyOrder.sort()).toEqual(found.toSorted());
       return found;
     },
     runTask: async (kind: AnyKind): Promise<void> => {

@@ -78,29 +78,37 @@ interface Candidate extends Described {
 const MAX_BYTES = 24 * 1024 * 1024;
 const ROW_BYTES = 200;
 
+/** Selects the columns of a `Candidate` that describe one row of `messages m`. The parameter `words` must have the words of the search. */
+function columnsOf(current: CurrentFields, { wanted, where, readsData }: LetterSearch, words: string): string {
+  const byWords = !wanted ? `'match'` : readsData ? verdictOfWords(wanted) : `'unread'`;
+  return `m.message_id as "messageId", ${describedColumns(wanted, words)}, m.died_in is null as "isJob",
+          ${verdictOfWhere(current, where)} as "byWhere", ${byWords} as "byWords", ${String(readsData)} and ${IS_OUTDATED} as "isOutdated"`;
+}
+
+const MAY_MATCH = `("isJob" or "byWhere" is not null and ("hasTitle" or coalesce("byWords", error, title) is not null))`;
+
+const wordsIn = ({ wanted }: LetterSearch): string => wanted?.words.join(' ') ?? '';
+
 /** Checks up to `limit` dead letters. Resolves with those that may match, with all jobs, and with the last one if there may be more. */
 function readCandidates(
   current: CurrentFields,
   selection: Selection,
-  { wanted, where, readsData }: LetterSearch,
+  search: LetterSearch,
   { order, after, limit }: LetterOrder & { limit: number },
 ): Promise<Candidate[]> {
   const condition = conditionOf(selection, 5);
-  const byWords = !wanted ? `'match'` : readsData ? verdictOfWords(wanted) : `'unread'`;
   const text = `
     with checked as (
-      select m.message_id as "messageId", p.died_at, n, ${describedColumns(wanted)}, m.died_in is null as "isJob",
-             ${verdictOfWhere(current, where)} as "byWhere", ${byWords} as "byWords", ${String(readsData)} and ${IS_OUTDATED} as "isOutdated"
+      select p.died_at, n, ${columnsOf(current, search, '$4')}
         from ${numbered(pageOfLetters(condition, order), order)} p join ingestion.messages m using (message_id) ${current.join} offset 0
     ), candidates as (
       select *, sum(size) over (order by n) as total
         from checked, lateral (select ${ROW_BYTES} + coalesce(octet_length(error), 0) + coalesce(octet_length(title), 0) as size) sized
-       where n = $3 or "isJob" or "byWhere" is not null and ("hasTitle" or coalesce("byWords", error, title) is not null))
+       where n = $3 or ${MAY_MATCH})
     select "messageId", title, error, "hasTitle", "byWhere", "byWords", "isJob", "isOutdated",
            case when n = $3 or total >= ${MAX_BYTES} then ${microsecondsOf('died_at')} end as "lastDied"
       from candidates where total - size < ${MAX_BYTES} order by n`;
-  const words = wanted?.words.join(' ') ?? '';
-  return readInBulk(current.pool, text, [after?.died, after?.messageId, limit, words, ...condition.values]);
+  return readInBulk(current.pool, text, [after?.died, after?.messageId, limit, wordsIn(search), ...condition.values]);
 }
 
 function hitOf(
@@ -171,4 +179,37 @@ export async function* searchSelection(
     if (!last?.lastDied) return;
     place = { died: last.lastDied, messageId: last.messageId };
   }
+}
+
+/** If more letters and jobs than this may match, their IDs would take too much memory. */
+const MAX_AT_ONCE = 1_000_000;
+
+/**
+ * Like `searchSelection`, in any order. This is several times faster for a caller who needs all hits, because one statement finds nearly
+ * all of them, and returns only their IDs.
+ */
+export async function* searchWholeSelection(
+  context: SearchContext,
+  selection: Selection,
+  search: LetterSearch,
+): AsyncGenerator<Hit> {
+  const current = await readCurrentFields(context);
+  if (current.names.length === 0) return yield* searchSelection(context, selection, search);
+  const { sql, values } = conditionOf(selection, 2);
+  const text = `
+    select coalesce(not "isJob" and "byWhere" = 'match' and "byWords" = 'match', false) as "isMatch", string_agg("messageId"::text, ',') as ids
+      from (select * from (select ${columnsOf(current, search, '$1')} from ingestion.messages m ${current.join} where ${sql} offset 0) checked
+             where ${MAY_MATCH} limit ${MAX_AT_ONCE + 1}) candidates group by 1`;
+  const rows = await readInBulk<{ isMatch: boolean; ids: string }>(current.pool, text, [wordsIn(search), ...values]);
+  const idsWith = (isMatch: boolean) => rows.find((row) => row.isMatch === isMatch)?.ids.split(',') ?? [];
+  const [matches, undecided] = [idsWith(true), idsWith(false)];
+  if (matches.length + undecided.length > MAX_AT_ONCE) return yield* searchSelection(context, selection, search);
+  context.signal.throwIfAborted();
+  for (const messageId of matches) yield { messageId, isUnread: false };
+  for (let start = 0; start < undecided.length; start += CHUNK)
+    yield* searchSelection(
+      context,
+      { scope: selection.scope, messageIds: undecided.slice(start, start + CHUNK) },
+      search,
+    );
 }

@@ -22,7 +22,14 @@ async function setUp(known = kinds) {
     registerDeadLetters(app, {
       kinds: known,
       lanes,
-      ...{ pool: desk.pool, guard: openGuard, logger: silent, maxAttempts: 5, attemptLogTtl: 600_000 },
+      ...{
+        pool: desk.pool,
+        deskPool: desk.pool,
+        guard: openGuard,
+        logger: silent,
+        maxAttempts: 5,
+        attemptLogTtl: 600_000,
+      },
       attemptLog: { attemptsOf: () => Promise.resolve([]) },
       queues: { readyIn: () => Promise.resolve(20) },
     }),

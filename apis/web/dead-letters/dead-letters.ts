@@ -23,7 +23,7 @@ import { filterFields, ForeignFields, Hint, type Reader, selectLetters, Unread }
 import { Preview, readPreviews } from '../desk/letter-content.ts';
 import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
-import { readerOf } from './reader.ts';
+import { readerFor } from './reader.ts';
 
 const tags = ['desk'];
 
@@ -182,25 +182,26 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
   app.get('/v0/dead-letters/groups', { ...options, schema: groupsSchema }, async (request, reply) => {
     const { after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (letters, causeKey) => ({ letters: Number(letters), causeKey }));
-    const { selection, notes } = await selectLetters(asked, await readerOf(services, request, reply));
+    const reader = await readerFor(asked, services, request, reply);
+    const { selection, notes } = await selectLetters(asked, reader);
     if (selection === undefined) return { groups: [], next: null };
-    const groups = await onDestination(() => readLetterGroups(pool, selection, limit + 1, place));
+    const groups = await onDestination(() => readLetterGroups(reader.pool, selection, limit + 1, place));
     const { page, next } = pageOf(groups, limit, (last) => writeCursor(last.letters, last.causeKey));
     return { groups: page.map((group) => shownGroup(group, kinds)), ...notes, next };
   });
 
   app.get('/v0/dead-letters/counts', { ...options, schema: countsSchema }, async (request, reply) => {
-    const reader = await readerOf(services, request, reply);
+    const reader = await readerFor(request.query, services, request, reply);
     const { selection, notes } = await selectLetters({ state: 'any', ...request.query }, reader);
     if (selection === undefined) return { dead: 0, retrying: 0, discarded: 0 };
-    return { ...(await onDestination(() => countSelectedStates(pool, selection))), ...notes };
+    return { ...(await onDestination(() => countSelectedStates(reader.pool, selection))), ...notes };
   });
 
   app.get('/v0/dead-letters', { ...options, schema: lettersSchema }, async (request, reply) => {
     const { message_id, order, after, limit, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order, limit: limit + 1, after: place };
-    const reader = await readerOf(services, request, reply);
+    const reader = await readerFor(asked, services, request, reply);
     const { selection, notes } = await selectLetters(asked, reader, { ...range, only: message_id, looksAhead: true });
     if (selection === undefined) return { dead_letters: [], next: null };
     const letters = await onDestination(() => readDeadLetters(pool, selection, range));

@@ -11,7 +11,7 @@ import { filterFields, Hint, selectLetters, Unread } from './filter.ts';
 import { readSmallDocuments } from '../desk/letter-document.ts';
 import { shownFacts } from '../desk/letter-facts.ts';
 import { Letter, type LetterServices } from './letter.ts';
-import { readerOf } from './reader.ts';
+import { readerFor } from './reader.ts';
 
 /** Page limits: the maximum number of dead letters and their maximum total body size. */
 const PAGE = { letters: 1_000, bytes: 4 * 1024 * 1024 };
@@ -54,7 +54,7 @@ export function registerExport(app: HttpServer, services: LetterServices): void 
     const { message_id: id, after, ...asked } = request.query;
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
     const range = { order: 'newest', limit: PAGE.letters, after: place } as const;
-    const reader = await readerOf(services, request, reply);
+    const reader = await readerFor(asked, services, request, reply);
     const { selection, notes } = await selectLetters(asked, reader, { ...range, only: id });
     if (selection === undefined) return { dead_letters: [], next: null };
     const found = await onDestination(() => readDeadLetters(pool, selection, range));

@@ -5,7 +5,7 @@ import type { Hit } from '../../../db/destination/dead-letters/scan.ts';
 import type { DeadLetterFilter, Selection } from '../../../db/destination/dead-letters/selection.ts';
 import { countSelectedStates } from '../../../db/destination/dead-letters/states.ts';
 import type { SearchContext } from '../../../desk/search/current.ts';
-import { searchSelection } from '../../../desk/search/search.ts';
+import { searchSelection, searchWholeSelection } from '../../../desk/search/search.ts';
 import type { Access } from '../../../desk/teams/access.ts';
 import type { Ownership } from '../../../desk/teams/ownership.ts';
 import { isPlain } from '../../../messages/failure.ts';
@@ -195,7 +195,12 @@ async function readFilterAndSearch(asked: LetterFilter, { readsData, ...reader }
   const by = where.length > 0 ? 'where' : 'q';
   const limit = { time: SEARCH_TIME[by], message: `There are too many letters to search. ${ADVICE}` };
   const scan = <Result>(read: (hits: AsyncIterable<Hit>) => Promise<Result>) =>
-    withinTime(limit, reader.signal, (signal) => read(searchSelection({ ...reader, signal }, selection, search, page)));
+    withinTime(limit, reader.signal, (signal) => {
+      const context = { ...reader, signal };
+      return read(
+        page ? searchSelection(context, selection, search, page) : searchWholeSelection(context, selection, search),
+      );
+    });
   return { selection, search: { q, where, scan, maxMatches: MAX_MATCHES[by] } };
 }
 

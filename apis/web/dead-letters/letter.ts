@@ -158,7 +158,7 @@ type Downloads = Record<keyof typeof DOWNLOADS, () => Buffer | undefined>;
 
 export type LetterServices = Pick<
   Services,
-  'kinds' | 'lanes' | 'pool' | 'guard' | 'attemptLog' | 'attemptLogTtl' | 'maxAttempts' | 'logger' | 'env'
+  'kinds' | 'lanes' | 'pool' | 'deskPool' | 'guard' | 'attemptLog' | 'attemptLogTtl' | 'maxAttempts' | 'logger' | 'env'
 >;
 
 /** `GET /v0/dead-letters/{message_id}`, `/body` and `/original`: shows and downloads one dead letter. */

@@ -2,7 +2,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { TeamRole } from '../../../messages/teams.ts';
 import { abortedOnClose } from '../requests.ts';
 import type { Services } from '../services.ts';
-import type { Reader } from './filter.ts';
+import type { LetterFilter, Reader } from './filter.ts';
 
 /** Gathers what a request needs to select letters. Its selections only have the queues on which the caller has this role. */
 export async function readerOf(
@@ -19,4 +19,15 @@ export async function readerOf(
     access: await guard.accessOf(request, role),
     readOwnership: guard.readOwnership,
   };
+}
+
+/** Like `readerOf`, for a request that only reads. A search may read every letter, so it gets the pool whose statements may take long. */
+export function readerFor(
+  { q, where }: Pick<LetterFilter, 'q' | 'where'>,
+  services: Pick<Services, 'pool' | 'deskPool' | 'kinds' | 'guard'>,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<Reader> {
+  const pool = (q ?? where) === undefined ? services.pool : services.deskPool;
+  return readerOf({ ...services, pool }, request, reply);
 }

@@ -37,7 +37,16 @@ async function setUp(
 ) {
   const { app } = await serve((server) =>
     registerDeadLetters(server, {
-      ...{ kinds, lanes: lanesOf(kinds), pool, guard, logger: silent, maxAttempts: 5, attemptLogTtl: 600_000 },
+      ...{
+        kinds,
+        lanes: lanesOf(kinds),
+        pool,
+        deskPool: pool,
+        guard,
+        logger: silent,
+        maxAttempts: 5,
+        attemptLogTtl: 600_000,
+      },
       attemptLog: { attemptsOf: () => Promise.resolve([]) },
       queues: { readyIn: () => Promise.resolve(0) },
     }),

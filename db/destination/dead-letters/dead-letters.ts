@@ -173,19 +173,25 @@ export async function readLetterGroups(
   const lackedByTotals = [scope ?? undefined, queue, anyQueue, fate, product, from, before, messageIds, search, time];
   const isTotal = lackedByTotals.every((part) => part === undefined) && !mayHaveRetrying(selection);
   const { sql, values } = conditionOf(selection, 4);
+  // Each statement with all the matches of a search is slow, so we describe a group by its first and last matches alone.
+  const ids = search ? `array_agg(m.message_id order by ${DIED_AT}, m.message_id)` : 'null::uuid[]';
   const counted = isTotal
-    ? `select cause_key, source, kind, sum(messages) as letters from ${TOTALS_NOW} m
+    ? `select cause_key, source, kind, sum(messages) as letters, ${ids} as ids from ${TOTALS_NOW} m
         where m.cause_key is not null and ${sql.replace('m.died_at is not null', `m.state <> 'waiting'`)} group by 1, 2, 3 having sum(messages) > 0`
-    : `select m.cause_key, m.source, m.kind, count(*) as letters from ingestion.messages m where ${sql} group by 1, 2, 3`;
-  const { rows: groups } = await pool.query<CountedGroup>(
-    `select cause_key as "causeKey", sum(letters)::float8 as letters,
+    : `select m.cause_key, m.source, m.kind, count(*) as letters, ${ids} as ids from ingestion.messages m where ${sql} group by 1, 2, 3`;
+  const { rows: groups } = await pool.query<CountedGroup & { ends: string[] }>(
+    `select cause_key as "causeKey", sum(letters)::float8 as letters, array_agg(ids[1]) || array_agg(ids[cardinality(ids)]) as ends,
             json_agg(json_build_object('source', source, 'kind', kind, 'letters', letters) order by source, kind) as parts
        from (${counted}) c group by cause_key
      having $1::float8 is null or (-sum(letters), cause_key) > (-$1::float8, $2::uuid)
       order by sum(letters) desc, cause_key limit $3`,
     [after?.letters ?? null, after?.causeKey ?? null, limit, ...values],
   );
-  const described = await Promise.all(groups.map((group) => describeGroup(pool, group, selection)));
+  const described = await Promise.all(
+    groups.map(({ ends, ...group }) =>
+      describeGroup(pool, group, { ...selection, search: search && { ...search, matches: ends } }),
+    ),
+  );
   const found = described.filter((group) => group !== undefined);
   const queues = await countByQueue(
     pool,

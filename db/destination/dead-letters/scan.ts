@@ -29,12 +29,12 @@ export interface Described {
   hasTitle: boolean;
 }
 
-/** Selects `Described` from `messages m`. The parameter `$4` must have the words, separated by spaces. */
-export function describedColumns(wanted: Wanted | undefined): string {
-  if (!wanted) return `null as error, null as title, $4::text = '' as "hasTitle"`;
+/** Selects `Described` from `messages m`. The parameter `words` must have the words, separated by spaces. */
+export function describedColumns(wanted: Wanted | undefined, words: string): string {
+  if (!wanted) return `null as error, null as title, ${words}::text = '' as "hasTitle"`;
   const title = ifMayContain('m.title', wanted.words);
   return `${ifMayContain('m.error_message', wanted.words)} as error, ${wanted.isExact ? title : 'null'} as title,
-          ${String(!wanted.isExact)} and ${title} is not null and ${hasTitle('$4')} or ${hasShortId(wanted.words)} as "hasTitle"`;
+          ${String(!wanted.isExact)} and ${title} is not null and ${hasTitle(words)} or ${hasShortId(wanted.words)} as "hasTitle"`;
 }
 
 /** Numbers the rows of `pageOfLetters` as `n`. */
@@ -65,7 +65,7 @@ function statementOf({ wanted, where, readsData }: LetterSearch, page: string): 
     select "messageId", kind, died, title, error, "hasTitle", "hasData", "isLast", "mayMatch", case when "mayMatch" then body end as body
       from (select *, ("hasTitle" or "hasData" or coalesce(error, title) is not null) and may_fit as "mayMatch" from (
         select message_id as "messageId", m.kind, ${microsecondsOf('p.died_at')} as died, n, n = $3 as "isLast",
-               ${describedColumns(wanted)}, ${String(hasData)} as "hasData", ${mayFit} as may_fit, ${SMALL_BODY} as body
+               ${describedColumns(wanted, '$4')}, ${String(hasData)} as "hasData", ${mayFit} as may_fit, ${SMALL_BODY} as body
           from ${page} p join ingestion.messages m using (message_id) left join ingestion.message_bodies b using (message_id) offset 0) c) c
      where "isLast" or "mayMatch" or ${String(!readsData)} order by n`;
 }

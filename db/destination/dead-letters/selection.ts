@@ -209,7 +209,8 @@ export function conditionOf(selection: Selection, first: number, others: readonl
   const bound = fields.map((field) => ({ field, value: bind(filter[field]) }));
   const ids = idsOf(selection);
   const common = [
-    ...(ids ? [`m.message_id = any (${bind(ids)}::uuid[])`] : []),
+    // The driver would escape each ID, which is slow for the matches of a search.
+    ...(ids ? [`m.message_id = any (${bind(`{${ids.join()}}`)}::uuid[])`] : []),
     ...(scope ? [isInScope(bind(scope), counted)] : []),
     ...others,
     ...(counted ? wasCounted(counted, bind(counted.id), mayHaveRetrying(selection)) : []),
