@@ -123,7 +123,7 @@ describeInChromium('the import page', (chromium) => {
     await list(page, 'Order number').selectOption('No');
     await list(page, 'Rows with the same number').selectOption({ label: 'Import only the first' });
     await startButton(page, 1).waitFor();
-    await page.getByText('2 rows rejected').waitFor();
+    await page.getByRole('row', { name: /^3 Mug No "7" is already taken/ }).waitFor();
     await chooseFile(page, 'orders.csv', file);
     await list(page, 'Order number').selectOption('No');
     expect(await importAll(page, 3)).toEqual(['Tea', 'Mug', 'Mug']);

@@ -155,6 +155,9 @@ export async function tryOut(pool: Pool, understood: Understood, options: Pick<S
   const reject = (row: RejectedRow) => {
     result.rejected_count += 1;
     if (result.rejected.length < LISTED_REJECTIONS) result.rejected.push(row);
+    // A repeated key is only found after its row was added to the preview.
+    const previewed = preview.findLast(({ line, order }) => line === row.line && order !== null);
+    if (previewed && row.note?.code === 'changed') Object.assign(previewed, row, { order: null });
   };
   const givenOf = (row: Row | RejectedRow) =>
     Object.fromEntries(
