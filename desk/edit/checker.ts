@@ -17,6 +17,7 @@ import { messageOfLetter, withMessageInside } from '../frameworks/message.ts';
 import type { StoredLetter } from '../letter.ts';
 import { deathOf } from '../read/death.ts';
 import { createBrokerAccess } from '../send/broker.ts';
+import { readersOf } from '../send/next-death.ts';
 import { createPlanner, type Lookups } from '../send/route.ts';
 import { isShortText } from '../send/target.ts';
 import { choicesIn, faultOfChoice, type KnownQueues } from './chosen-queue.ts';
@@ -75,7 +76,12 @@ export function createChecker(
 
   function planFor(letter: StoredLetter, lookups: Lookups, isCanary = false) {
     const deadLetterQueue = deadLetterQueueOf(reads.queue, rabbitmq, letter.queue);
-    return createPlanner(lookups)(letter, { ...sendsBack, deadLetterQueue, isCanary });
+    return createPlanner(lookups)(letter, {
+      ...sendsBack,
+      deadLetterQueue,
+      isCanary,
+      readers: readersOf(reads, rabbitmq),
+    });
   }
 
   const knownTo = ({ view }: Lookups): KnownQueues => ({

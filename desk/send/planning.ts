@@ -16,6 +16,7 @@ import type { Backlog, DueSend } from '../store/due-sends.ts';
 import { readLookalikes } from '../store/lookalikes.ts';
 import type { Origin } from '../store/origins.ts';
 import type { Refusal } from './failed.ts';
+import { readersOf } from './next-death.ts';
 import { createPlanner, type Lookups, type Plan } from './route.ts';
 import { NOT_OF_TEAM, type Refused } from './target.ts';
 
@@ -80,6 +81,7 @@ export function createBatchPlanner(read: ReadQueue, rabbitmq: BrokerSettings, po
     const planReturn = createPlanner(broker);
     const options = {
       ...sendsBack,
+      ...(operation && { readers: readersOf(read, rabbitmq) }),
       isCanary: operation?.isCanary === true,
       retriesOf: operation ? undefined : retriesOf,
     };

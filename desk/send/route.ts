@@ -13,6 +13,7 @@ import { firstAnswer, frameworksOf } from '../frameworks/all.ts';
 import { messageOfLetter } from '../frameworks/message.ts';
 import { deadLetteringOf, frameworkReportOf } from '../read/death.ts';
 import { whyNoCanary } from './canary.ts';
+import { nextDeadLetterQueue, type Readers } from './next-death.ts';
 import type { StoredLetter } from '../letter.ts';
 import { ADDED_BYTES, headersAfterRedrive } from './properties.ts';
 import {
@@ -48,13 +49,15 @@ export interface Lookups extends Pick<Surroundings, 'depthOf'> {
 
 export interface PlanOptions extends SendingBack {
   deadLetterQueue: string;
+  /** Without this, we expect the letter's next death in `deadLetterQueue`, wherever it is sent. */
+  readers?: Readers;
   isCanary: boolean;
   /** Only set for an automatic retry. */
   retriesOf?: RetriesOf | undefined;
 }
 
 /** The properties of a letter that determine its route. Letters that agree in all of them share a plan. */
-interface Needs extends Omit<Sending, 'name' | 'keys' | 'retriesOf'> {
+interface Needs extends Omit<Sending, 'name' | 'keys' | 'retriesOf' | 'isOfOtherKind'> {
   route: Route;
   isRetry: boolean;
   /** See `parkedThrough`. */
@@ -98,27 +101,38 @@ export function createPlanner(lookups: Lookups) {
     };
   }
 
+  async function outageIn(deadLetterQueue: string): Promise<Outage | undefined> {
+    const depth = await broker.depthOf(deadLetterQueue);
+    // A quorum queue without a leader answers, but its counts are not real.
+    const isSilent = typeof depth === 'object' && depth.ready === Infinity;
+    return isSilent ? 'silent' : outageOf(survey?.queues.get(deadLetterQueue), depth);
+  }
+
   return async (letter: StoredLetter, options: PlanOptions): Promise<Plan | Refused> => {
     const message = messageOfLetter(letter);
     const refusal =
       message.wrapper?.doubt ?? firstAnswer(frameworksOf(message), ({ whyUseless }) => whyUseless?.(message));
     if (refusal !== undefined) return { refusal };
-    const { deadLetterQueue } = options;
-    const depth = await broker.depthOf(deadLetterQueue);
-    // A quorum queue without a leader answers, but its counts are not real.
-    const isSilent = typeof depth === 'object' && depth.ready === Infinity;
-    const outage = isSilent ? 'silent' : outageOf(survey?.queues.get(deadLetterQueue), depth);
+    const isDown = isUnavailable(await outageIn(options.deadLetterQueue));
     // We ignore the survey while the dead-letter queue is down, because its bindings can vanish meanwhile, and we would refuse the letter
     // for no lasting reason.
-    const surroundings = { survey: isUnavailable(outage) ? undefined : survey, depthOf: broker.depthOf };
+    const surroundings = { survey: isDown ? undefined : survey, depthOf: broker.depthOf };
     const target = await targetOf(letter, options, surroundings);
     if ('refusal' in target) return target;
-    const blindness = options.isCanary ? whyNoCanary(message, target.queue, { ...options, survey }) : undefined;
+    const needs = needsOf(letter, target, options);
+    if (surroundings.survey && options.readers) {
+      const sending = { ...needs, name: target.queue, keys: keysOf(needs.route) };
+      needs.deadLetterQueue = nextDeadLetterQueue(letter, sending, surroundings.survey, options.readers);
+    }
+    const { deadLetterQueue } = needs;
+    const blindness = options.isCanary
+      ? whyNoCanary(message, target.queue, { ...options, survey, deadLetterQueue })
+      : undefined;
     if (blindness) return { refusal: describeHazard(blindness) };
 
-    const needs = needsOf(letter, target, options);
+    const outage = await outageIn(deadLetterQueue);
     const key = JSON.stringify(needs);
-    const plan = plans.get(key) ?? planRoute(needs, outage, options.retriesOf, broker);
+    const plan = plans.get(key) ?? planRoute(needs, outage, options, broker);
     plans.set(key, plan);
     return plan;
   };
@@ -132,7 +146,7 @@ const BY_KEYS = ['direct', 'fanout', 'topic'];
 async function planRoute(
   needs: Needs,
   outage: Outage | undefined,
-  retriesOf: RetriesOf | undefined,
+  { retriesOf, readers }: PlanOptions,
   broker: Lookups,
 ): Promise<Plan | Refused> {
   const { route, deadLetterQueue, death, isImported } = needs;
@@ -147,7 +161,14 @@ async function planRoute(
   const isWatched = outage !== 'missing' || (death !== undefined && !isImported);
   const hazardsThrough = (exchange: string | undefined) => [
     ...(outage && isWatched ? [waitForDeadLetterQueue(deadLetterQueue, outage)] : []),
-    ...sendingHazards(broker.view, { ...needs, name: queue, keys: keysOf(route), exchange, retriesOf }),
+    ...sendingHazards(broker.view, {
+      ...needs,
+      name: queue,
+      keys: keysOf(route),
+      exchange,
+      retriesOf,
+      isOfOtherKind: readers?.isOfOtherKind,
+    }),
     ...(depth === 'down' ? [queueDown(queue)] : []),
   ];
   const refusalIn = (hazards: readonly Hazard[]) => {

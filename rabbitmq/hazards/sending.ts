@@ -20,6 +20,8 @@ export interface Sending extends Address {
   /** The dead-letter queue that we read, and whether the letter was imported from another one. */
   deadLetterQueue: string;
   isImported?: boolean;
+  /** Whether another kind reads this dead-letter queue. That kind would not recognize the letter. */
+  isOfOtherKind?: ((name: string) => boolean) | undefined;
   isCanary?: boolean;
   /** Only set for an automatic retry. */
   retriesOf?: RetriesOf | undefined;
@@ -172,9 +174,15 @@ export const SHORT_TTL = 60_000;
 /** Where a message ends up if the queue dead-letters it. `retried` means that it returns to this queue. */
 type Fate = 'returns' | 'retried' | 'elsewhere' | 'dropped' | 'unknown';
 
-function fateOf(survey: Survey, queue: SurveyedQueue, sending: Sending, firstReason: DeathReason): Fate {
+/** Lists the queues that a message can reach once this queue has dead-lettered it, nearest first. */
+export function queuesAfterDeath(
+  survey: Survey,
+  queue: SurveyedQueue,
+  start: Address,
+  firstReason: DeathReason,
+): Set<string> | 'unknown' {
   const reached = new Set<string>();
-  const hops: [SurveyedQueue, Address, DeathReason][] = [[queue, sending, firstReason]];
+  const hops: [SurveyedQueue, Address, DeathReason][] = [[queue, start, firstReason]];
   for (const [from, address, reason] of hops) {
     const route = deadLetterRouteOf(survey, from, address, reason);
     if (route === 'unknown') return route;
@@ -185,6 +193,12 @@ function fateOf(survey: Survey, queue: SurveyedQueue, sending: Sending, firstRea
       reached.add(name);
     }
   }
+  return reached;
+}
+
+function fateOf(survey: Survey, queue: SurveyedQueue, sending: Sending, reason: DeathReason): Fate {
+  const reached = queuesAfterDeath(survey, queue, sending, reason);
+  if (reached === 'unknown') return reached;
   if (reached.has(sending.deadLetterQueue)) return 'returns';
   if (reached.has(queue.name)) return 'retried';
   // A shovel or another program may move it to us.
@@ -214,8 +228,16 @@ function ofNextFailure(survey: Survey, queue: SurveyedQueue, sending: Sending): 
   const mayBeRejected = death !== undefined || isRedirected === true;
   if (mayBeRejected && fate === 'dropped') return [blindCanary(sending, `be dropped by queue ${name}`)];
   if ((mayBeRejected && fate === 'elsewhere') || (isImported && fate !== 'returns'))
-    return [blindCanary(sending, 'go to a queue that we do not read')];
+    return [blindCanary(sending, whereUnseen(survey, queue, sending))];
   return [];
+}
+
+function whereUnseen(survey: Survey, queue: SurveyedQueue, sending: Sending): string {
+  const reached = queuesAfterDeath(survey, queue, sending, 'rejected');
+  const other = reached === 'unknown' ? undefined : [...reached].find((name) => sending.isOfOtherKind?.(name));
+  return other === undefined
+    ? 'go to a queue that we do not read'
+    : `become a new letter of the kind that reads ${other}`;
 }
 
 function ofCopies(survey: Survey, queue: SurveyedQueue, sending: Sending): Hazard[] {
