@@ -77,7 +77,7 @@ export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): 
         redirect: 'manual',
         signal: AbortSignal.timeout(timeout),
       });
-      return { response, bytes: Buffer.from(await response.arrayBuffer()) };
+      return { method, response, bytes: Buffer.from(await response.arrayBuffer()) };
     } catch (error) {
       throw unreachable(url, error, method, timeout);
     }
@@ -94,7 +94,14 @@ export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): 
     throw new WebError(code, `The login as ${name} failed. ${reason}`, status);
   }
 
+  async function tryLogin(): Promise<boolean> {
+    if (token === undefined && env.DESK_OPERATOR_PASSWORD) token = await logIn(env.DESK_OPERATOR_PASSWORD);
+    return token !== undefined;
+  }
+
   async function ask(asked: Asked): Promise<Received> {
+    // The audit log would record a change without a login as a refusal. A proxy may log us in.
+    if (asked.method === 'POST' && !proxyLogin) await tryLogin();
     let answer = await send(asked);
     if (answer.response.status === 401 && env.DESK_OPERATOR_PASSWORD) {
       token = await logIn(env.DESK_OPERATOR_PASSWORD);
@@ -111,10 +118,7 @@ export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): 
     post: async <Answer>(path: string, body?: unknown, options: { timeout?: number } = {}) =>
       jsonIn(await ask({ method: 'POST', path, body, ...options }), url) as Answer,
     download: async (path) => (await ask({ method: 'GET', path })).bytes,
-    async tryLogin() {
-      if (token === undefined && env.DESK_OPERATOR_PASSWORD) token = await logIn(env.DESK_OPERATOR_PASSWORD);
-      return token !== undefined;
-    },
+    tryLogin,
   };
 }
 
@@ -148,6 +152,8 @@ function searchOf(query: Query): string {
   return given.length === 0 ? '' : `?${new URLSearchParams(given).toString()}`;
 }
 
+const MAY_HAVE_ACTED = 'It may have carried out the command. Check that before you repeat it.';
+
 function unreachable(url: string, error: unknown, method: Asked['method'], timeout: number): WebError {
   const isLate = isError(error) && error.name === 'TimeoutError';
   const reason = isLate ? `no response within ${timeout / 1_000} s` : reasonOf(error);
@@ -155,12 +161,13 @@ function unreachable(url: string, error: unknown, method: Asked['method'], timeo
   const advice = /certificate/.test(reason)
     ? 'If your company signs its own certificates, set NODE_EXTRA_CA_CERTS to the file of its authority.'
     : method === 'POST' && !wasNotSent
-      ? 'It may have carried out the command. Check that before you repeat it.'
+      ? MAY_HAVE_ACTED
       : 'Start the system, or select another one with --url or INGESTION_URL.';
   return new WebError('WEB_UNREACHABLE', `The web process at ${url} cannot be reached: ${reason}\n${advice}`);
 }
 
 interface Received {
+  method: Asked['method'];
   response: Response;
   bytes: Buffer;
 }
@@ -201,7 +208,7 @@ function refusalIn(answer: Received, url: string, hasToken = false): WebError {
 }
 
 /** Builds the error for a response that did not come from our API. */
-function foreign({ response: { status, headers } }: Received, url: string): WebError {
+function foreign({ method, response: { status, headers } }: Received, url: string): WebError {
   const fail = (text: string) => new WebError('WEB_RESPONSE_FOREIGN', `${url} ${text}`, status);
   const atProxy = 'If a proxy asks for its own login, let it pass requests to /v0 that have a token.';
   const [target] = headers.get('location')?.split('?') ?? [];
@@ -211,9 +218,10 @@ function foreign({ response: { status, headers } }: Received, url: string): WebE
         `If the web process has moved, correct --url or INGESTION_URL. ${atProxy}`,
     );
   const what = headers.get('content-type')?.includes('html') ? 'a web page' : 'something other than the API';
+  const remedy = method === 'POST' ? MAY_HAVE_ACTED : 'Try again, or check that it runs.';
   const advice =
     status >= 500
-      ? 'The web process is probably stopping, or the proxy in front of it cannot reach it. Try again, or check that it runs.'
+      ? `The web process is probably stopping, or the proxy in front of it cannot reach it. ${remedy}`
       : `Check --url or INGESTION_URL, including its path. ${atProxy}`;
   return fail(`responds with ${what} (status ${status}).\n${advice}`);
 }

@@ -55,6 +55,11 @@ test('a command whose response is lost may have been carried out', async () => {
   await expect(createWebClient(env, url).post('/v0/dead-letters/rebuild')).rejects.toThrow('may have carried out');
 });
 
+test('a command to which a proxy responds with a timeout may have been carried out', async () => {
+  const url = await serveRequests((_, response) => response.writeHead(504).end());
+  await expect(createWebClient(env, url).post('/v0/dead-letters/rebuild')).rejects.toThrow('may have carried out');
+});
+
 test('errors quote neither a malformed token nor a malformed URL', () => {
   expect(() => createWebClient({ INGESTION_TOKEN: 'Bearer secret' }, 'http://127.0.0.1:1')).toThrow(
     /^(?!.*secret)INGESTION_TOKEN/,

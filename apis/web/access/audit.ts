@@ -1,5 +1,7 @@
 import Type from 'typebox';
 import { readAudit } from '../../../db/destination/access/users.ts';
+import { readCauses } from '../../../db/destination/dead-letters/operations.ts';
+import { fieldsOf } from '../../../messages/body.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { FOR_TEAMS } from './guard.ts';
 import type { Services } from '../services.ts';
@@ -18,6 +20,7 @@ export const AuditPage = named('AuditPage', {
       queues: Type.Optional(
         Type.Array(Type.String(), { description: 'Set if the entry is only about these queues of other programs.' }),
       ),
+      cause: Type.Optional(Type.String({ description: 'The text of the cause that the operation has selected.' })),
       detail: Type.Record(Type.String(), Type.Unknown()),
     }),
     { description: 'Newest first.' },
@@ -34,18 +37,30 @@ const schema = {
   response: { 200: AuditPage },
 };
 
-export function registerAudit(app: HttpServer, { pool, guard }: Pick<Services, 'pool' | 'guard'>): void {
+/** Returns the ID of the operation that an entry is about, if that has selected a cause. */
+function operationWithCause({ detail }: { detail?: unknown }): string | undefined {
+  const { operation, filter } = fieldsOf(detail);
+  return typeof operation === 'string' && fieldsOf(filter).cause_key ? operation : undefined;
+}
+
+export function registerAudit(
+  app: HttpServer,
+  { pool, guard, masking }: Pick<Services, 'pool' | 'guard' | 'masking'>,
+): void {
   app.get('/v0/audit', { onRequest: guard.requireRole('viewer'), config: FOR_TEAMS, schema }, async (request) => {
     const { query } = request;
     const { scope } = await guard.accessOf(request);
     const after = readCursor(query.after, ['number'], (id) => id);
     const rows = await onDestination(() => readAudit(pool, scope, query.limit + 1, after));
     const { page, next } = pageOf(rows, query.limit, ({ id }) => id);
-    const entries = page.map(({ at, queues, ...entry }) => ({
-      ...entry,
-      at: at.toISOString(),
-      ...(queues && { queues }),
-    }));
+    const ids = page.flatMap((entry) => operationWithCause(entry) ?? []);
+    // A cause quotes an error, which may still have a hidden value.
+    const mayQuote = ids.length > 0 && (await masking?.isDone()) !== false;
+    const causes = await onDestination(() => readCauses(pool, mayQuote ? ids : []));
+    const entries = page.map(({ at, queues, ...entry }) => {
+      const cause = causes.get(operationWithCause(entry) ?? '');
+      return { ...entry, at: at.toISOString(), ...(queues && { queues }), ...(cause !== undefined && { cause }) };
+    });
     return { entries, next };
   });
 }

@@ -88,7 +88,9 @@ export function createGuard(
       const actor = await identify(request, reply);
       if (actor === undefined) {
         void reply.header('www-authenticate', 'Bearer');
-        throw refusals.refuse(request, new ApiError(401, 'NOT_LOGGED_IN', loginNeeded(role) + otherwise));
+        const challenge = new ApiError(401, 'NOT_LOGGED_IN', loginNeeded(role) + otherwise);
+        // Pages and commands find out whether they need a login by reading, so that is not recorded as a refusal.
+        throw request.method === 'GET' ? challenge : refusals.refuse(request, challenge);
       }
       if (isAdmitted(request, actor, role)) return;
       const message = actor.teams ? teamRoleNeeded(request, role, actor, teams) : roleNeeded(role, actor);
@@ -112,7 +114,7 @@ export function createGuard(
   }
 
   return {
-    /** Returns a hook that rejects anonymous (401) and unauthorized (403) requests, logging and auditing each rejection. Memoized per role. */
+    /** Returns a hook that rejects anonymous (401) and unauthorized (403) requests, and audits all but anonymous reads. Memoized per role. */
     requireRole,
     /** The hook for read-only routes. A no-op if `DESK_READING=anyone`, and requires a viewer otherwise. */
     reading: reading === 'anyone' ? () => Promise.resolve() : hookFor('viewer', howToOpen),

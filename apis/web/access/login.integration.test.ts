@@ -217,15 +217,22 @@ describe('a route of the desk', () => {
     const answer = await desk.app.inject({ url: '/v0/audit' });
     expect(answer.json()).toMatchObject({ statusCode: 401, code: 'NOT_LOGGED_IN' });
     expect(answer.headers['www-authenticate']).toBe('Bearer');
-    await expectRefusal(desk, 'NOT_LOGGED_IN', { actor: '', action: 'refused' });
   });
 
-  test('asking for the current session is not recorded as a refusal', async () => {
+  test('records an anonymous change as a refusal, but not an anonymous read', async () => {
     const desk = await createDesk();
     expect((await desk.app.inject({ url: '/v0/session' })).json()).toMatchObject({ code: 'NOT_LOGGED_IN' });
     await desk.app.inject({ url: '/v0/audit' });
-    await expectRefusal(desk, 'NOT_LOGGED_IN');
+    await desk.app.inject({ method: 'POST', url: '/v0/logout' });
+    await expectRefusal(desk, 'NOT_LOGGED_IN', { actor: '', action: 'refused', detail: { method: 'POST' } });
     expect(await refusals(desk)).toHaveLength(1);
+  });
+
+  test('combines the reads of several routes with an invalid token', async () => {
+    const desk = await createDesk();
+    for (const path of ['/v0/session', '/v0/audit', '/v0/audit']) await desk.get(path, 'a.b.c');
+    await desk.app.close();
+    expect((await refusals(desk)).map(({ detail }) => detail.again ?? 1).sort()).toEqual([1, 2]);
   });
 
   test('accepts users with its role or a higher one, and knows who they are', async () => {
@@ -325,7 +332,7 @@ describe('the audit', () => {
   test('cannot be flooded by refused requests', async () => {
     const desk = await createDesk();
     for (let n = 0; n < 200; n += 1) {
-      await desk.app.inject({ url: '/v0/audit', remoteAddress: `10.1.0.${n % 100}` });
+      await desk.app.inject({ method: 'POST', url: '/v0/logout', remoteAddress: `10.1.0.${n % 100}` });
     }
     await desk.app.close();
     const written = await refusals(desk);

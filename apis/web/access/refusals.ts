@@ -33,8 +33,7 @@ export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger })
     writing = Promise.all([writing, done]).then(() => undefined);
   };
 
-  const record = (entry: AuditEntry): void => {
-    const kind = JSON.stringify(entry);
+  const record = (entry: AuditEntry, kind: string): void => {
     const known = kinds.get(kind) ?? (kinds.size < KINDS ? undefined : others);
     if (known) known.again += 1;
     else {
@@ -64,8 +63,11 @@ export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger })
         address: request.ip,
       };
       request.log.warn({ ...detail, action, user: who }, 'refused at the desk');
+      // A page sends an expired token to many routes at once, which is one event.
+      const isOfToken = refusal.statusCode === 401 && request.method === 'GET';
       record(
         action === 'refused' ? { actor: who, action, detail } : { actor: '', action, detail: { ...detail, name: who } },
+        JSON.stringify([who, action, { ...detail, ...(isOfToken && { route: '' }) }]),
       );
       return refusal;
     },

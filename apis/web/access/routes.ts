@@ -30,7 +30,7 @@ import { createSessions, type Sessions } from './sessions.ts';
 import { createLoginLimit } from './login-limit.ts';
 import { createTokenAuthenticator } from './tokens.ts';
 
-export type LoginServices = Pick<Services, 'pool' | 'logger'> & {
+export type LoginServices = Pick<Services, 'pool' | 'logger' | 'masking'> & {
   monitor: Pick<Services['monitor'], 'probeWrites'>;
   passwords: Passwords;
   login: LoginOptions;
