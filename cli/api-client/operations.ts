@@ -1,7 +1,7 @@
 // Commands that list, show, change and watch desk operations.
 import type { Static } from 'typebox';
 import { EXIT } from './client.ts';
-import type * as schemas from '../../apis/web/dead-letters/operations.ts';
+import type * as schemas from '../../apis/web/dead-letters/operation-view.ts';
 import type { AuditPage } from '../../apis/web/access/audit.ts';
 import type { Overview } from '../../apis/web/status/schema.ts';
 import { counted } from '../../runtime/progress.ts';
@@ -40,18 +40,20 @@ function exitCodeOf(operation: Operation): number {
     : EXIT.wrong;
 }
 
-type Outcomes = Pick<Operation['messages'], 'dead_again' | 'not_sent' | 'unknown'>;
+type Outcomes = Pick<Operation['messages'], 'dead_again' | 'not_sent' | 'unknown' | 'erased'>;
 
-const diedIn = ({ dead_again: dead, not_sent: notSent = 0, unknown = 0 }: Outcomes): number => dead - notSent - unknown;
+const diedIn = ({ dead_again: dead, not_sent: notSent = 0, unknown = 0, erased = 0 }: Outcomes): number =>
+  dead - notSent - unknown - erased;
 
 /** Says why messages are dead letters again. `name` words a count, such as "1 of 10 messages". */
 function outcomesIn(outcomes: Outcomes, name: (count: number) => string): string {
-  const { not_sent: notSent = 0, unknown = 0 } = outcomes;
+  const { not_sent: notSent = 0, unknown = 0, erased = 0 } = outcomes;
   const died = diedIn(outcomes);
   return [
     died > 0 && `${name(died)} died again`,
     notSent > 0 && `${name(notSent)} could not be sent`,
     unknown > 0 && `the fate of ${name(unknown)} is unknown`,
+    erased > 0 && `${name(erased)} ${erased === 1 ? 'was' : 'were'} erased`,
   ]
     .filter(Boolean)
     .join(', and ');
@@ -73,6 +75,7 @@ function countsOf(operation: Operation): string {
     'dead again': diedIn(operation.messages),
     'not sent': notSent,
     'of unknown fate': unknown,
+    erased: operation.messages.erased ?? 0,
     'not corrected': operation.messages.not_corrected ?? 0,
     'in flight': pendingIn(operation),
     'not started': waiting,
@@ -132,9 +135,11 @@ async function report(terminal: Terminal, first: Operation, { wait, timeout }: W
         ['action', `${kind}, by ${actor} at ${moment(started)}`],
         ['comment', operation.comment],
         ['kinds', kinds.join(', ')],
+        ['queues', operation.queues.join(', ')],
         ['to queue', operation.to],
         ['changes', operation.changes && (operation.changes.join(', ') || 'those of a file')],
         ['filter', filter && describeFilter(filter)],
+        ['cause', operation.cause],
         [
           'canary',
           canary && `step of ${number(canary.step)}, of which ${percent(canary.max_dead_share)} may die again`,
@@ -191,6 +196,10 @@ function verdictOf(operation: Operation, { command, width }: Terminal): string[]
     return say(`The ${kind} was canceled. The letters that wait for their queue will be dead again within a minute.`);
   if (state === 'cancelled')
     return say(`The ${kind} was canceled. It left ${counted(messages.waiting, 'letter')} unchanged.`);
+  if (messages.dead_again > 0 && messages.handled_since === messages.dead_again)
+    return say(
+      `The ${kind} is done. The ${counted(messages.dead_again, 'message that came back was', 'messages that came back were')} redriven or discarded later.`,
+    );
   if (messages.dead_again > 0) {
     const headline = `${operation.sends_back ? 'BACK AT THE DESK' : 'NOT ALL STORED'}: ${outcomesIn(messages, (count) => counted(count, 'message'))}.`;
     const ofDeaths = `dead-letters causes --since ${operation.started_at}`;

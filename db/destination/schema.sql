@@ -415,7 +415,7 @@ CREATE TABLE ingestion.operations (
   next_send_at timestamp with time zone, waits_since timestamp with time zone,
   queues text[] NOT NULL DEFAULT '{}'::text[], only_letters boolean NOT NULL DEFAULT false, allowed_targets text[],
   rules bytea, upload uuid, changes text[], refused integer NOT NULL DEFAULT 0,
-  is_reviewed boolean NOT NULL DEFAULT false,
+  is_reviewed boolean NOT NULL DEFAULT false, sent_again integer NOT NULL DEFAULT 0,
   CONSTRAINT operations_pkey PRIMARY KEY (id),
   CONSTRAINT operations_act_check CHECK ((act = ANY (ARRAY['redrive'::text, 'edit'::text, 'discard'::text, 'restore'::text, 'rebuild'::text]))),
   CONSTRAINT operations_max_dead_share_check CHECK (((max_dead_share >= (0)::double precision) AND (max_dead_share <= (1)::double precision))),

@@ -2,7 +2,7 @@
 import Type from 'typebox';
 import { MAX_BODY_BYTES } from '../../../messages/body.ts';
 import { errorAnswers } from '../../http/errors.ts';
-import { Operation } from './operations.ts';
+import { Operation } from './operation-view.ts';
 
 export const comment = Type.Optional(Type.String({ maxLength: 1_000, description: 'A reason for the history.' }));
 

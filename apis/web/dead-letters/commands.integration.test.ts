@@ -11,7 +11,8 @@ import { ErrorAnswer } from '../../http/errors.ts';
 import { registerCommands } from './commands.ts';
 import { DryRunAnswer } from './dry-run.ts';
 import { bodyOf, createDeskWithLetters, kinds, openGuard, serve } from './letters.fixture.ts';
-import { Operation, OperationMessagePage, OperationPage, registerOperations } from './operations.ts';
+import { Operation } from './operation-view.ts';
+import { OperationMessagePage, OperationPage, registerOperations } from './operations.ts';
 
 async function setUp(known = kinds) {
   const desk = await createDeskWithLetters(installedBroker());
@@ -308,4 +309,18 @@ test('an edit of a large received message replaces its data, and keeps its sourc
   expect(await desk.query(`select convert_from(body, 'UTF8') as text from operations`)).toEqual([
     { text: JSON.stringify({ message_id, origin: { system: 'stripe' }, data: [1], received: metadata }) },
   ]);
+});
+
+test('requests with the same idempotency key and body start one operation, even at the same time', async () => {
+  const { desk, app } = await setUp();
+  const ids = await desk.addLetters(2);
+  async function discard(key: string, reason: string) {
+    const [headers, payload] = [{ 'idempotency-key': key }, { selection: { message_ids: ids }, reason }];
+    const answer = await app.inject({ method: 'POST', url: `${LETTERS}/discard`, headers, payload });
+    expect(answer.statusCode).toBe(202);
+    return answer.json<{ id: string }>().id;
+  }
+  const repeats = await Promise.all([1, 2, 3].map(() => discard('first', 'old')));
+  expect(new Set(repeats).size).toBe(1);
+  expect(new Set([...repeats, await discard('second', 'old'), await discard('first', 'wrong')]).size).toBe(3);
 });

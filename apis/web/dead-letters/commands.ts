@@ -14,8 +14,9 @@ import type { Services } from '../services.ts';
 import { bodyLimit, comment, started } from './command-parts.ts';
 import { dryRun, DryRunAnswer } from './dry-run.ts';
 import { registerEdit } from './edit.ts';
-import { Operation, shownOperation } from './operations.ts';
+import { Operation, shownOperation } from './operation-view.ts';
 import { readerOf } from './reader.ts';
+import { answerRepeats, operationIdOf, RepeatHeaders } from './repeats.ts';
 import { countUnknownFates, type LeftOut, nothingSelected, readSelection, SelectionAsked } from './selection.ts';
 
 const dry_run = Type.Optional(Type.Boolean({ default: false, description: 'Only report what the request would do.' }));
@@ -95,6 +96,7 @@ const COMMANDS = [
 const rebuildSchema = {
   tags: ['desk'],
   summary: 'Empty dlq_queue and publish all current dead letters to it',
+  headers: RepeatHeaders,
   response: { 202: Operation, ...errorAnswers({ 409: 'The config has `broker: false`.' }) },
 };
 
@@ -104,7 +106,7 @@ export function registerCommands(
   services: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env'> & { queues?: Partial<Services['queues']> },
 ): void {
   const { kinds, deskPool: pool, guard, env, queues } = services;
-  const onRequest = guard.requireRole('operator');
+  const hooks = { onRequest: guard.requireRole('operator'), preHandler: answerRepeats(services) };
 
   /** A user can be an operator in one team, and a viewer in another. */
   async function isOnlyViewerOf(request: FastifyRequest, command: Command): Promise<boolean> {
@@ -115,7 +117,7 @@ export function registerCommands(
 
   const start = (request: FastifyRequest, command: Command, leftOut: LeftOut = {}) =>
     onDestination(async () => {
-      const operation = await startOperation(pool, command);
+      const operation = await startOperation(pool, { ...command, id: operationIdOf(request, guard) });
       if (operation) return shownOperation(operation, kinds);
       if (await isOnlyViewerOf(request, command))
         throw guard.refuse(request, 'You are only a viewer of these letters.');
@@ -123,8 +125,14 @@ export function registerCommands(
     });
 
   for (const { act, body, summary } of COMMANDS) {
-    const schema = { tags: ['desk'], summary, body, response: { 200: DryRunAnswer, ...started } };
-    app.post(`/v0/dead-letters/${act}`, { onRequest, config: FOR_TEAMS, bodyLimit, schema }, async (request, reply) => {
+    const schema = {
+      tags: ['desk'],
+      summary,
+      headers: RepeatHeaders,
+      body,
+      response: { 200: DryRunAnswer, ...started },
+    };
+    app.post(`/v0/dead-letters/${act}`, { ...hooks, config: FOR_TEAMS, bodyLimit, schema }, async (request, reply) => {
       const asked = request.body;
       const options = {
         act,
@@ -161,7 +169,7 @@ export function registerCommands(
     });
   }
 
-  app.post('/v0/dead-letters/rebuild', { onRequest, schema: rebuildSchema }, async (request, reply) => {
+  app.post('/v0/dead-letters/rebuild', { ...hooks, schema: rebuildSchema }, async (request, reply) => {
     if (queues?.note)
       throw new ApiError(409, 'NO_BROKER', 'There is no queue to rebuild, because the config has broker: false.');
     const all = {

@@ -26,8 +26,9 @@ import { bodyOf, onDestination, plainText } from '../requests.ts';
 import { MessageParams, strict } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { bodyLimit, comment, started } from './command-parts.ts';
-import { shownOperation } from './operations.ts';
+import { shownOperation } from './operation-view.ts';
 import { placementOfLetter } from './placements.ts';
+import { answerRepeats, operationIdOf, RepeatHeaders } from './repeats.ts';
 
 export const EditCommand = strict('EditCommand', {
   body: Type.Optional(
@@ -45,6 +46,7 @@ const editSchema = {
   tags: ['desk'],
   summary: 'Change the body of a dead letter and process it again',
   params: MessageParams,
+  headers: RepeatHeaders,
   body: EditCommand,
   response: started,
 };
@@ -56,6 +58,7 @@ export function registerEdit(app: HttpServer, services: Pick<Services, 'kinds' |
   const editForeign = registerForeignEdit(app, services);
   const editOptions = {
     onRequest,
+    preHandler: answerRepeats(services),
     bodyLimit,
     schema: editSchema,
     config: { ...FOR_TEAMS, checksNesting: true, keepsSpellings: true } as const,
@@ -75,7 +78,13 @@ export function registerEdit(app: HttpServer, services: Pick<Services, 'kinds' |
       if (takesChanges && body)
         throw new ApiError(409, 'LETTER_SENT_BACK', 'This message belongs to another program. Send changes instead.');
       if (!takesChanges && changes) throw invalidRequest('Only the letters of other programs take changes. Send body.');
-      const asked = { messageId, cycle, actor: guard.actorOf(request).name, comment: plainText('comment', comment) };
+      const asked = {
+        id: operationIdOf(request, guard),
+        messageId,
+        cycle,
+        actor: guard.actorOf(request).name,
+        comment: plainText('comment', comment),
+      };
       if (changes)
         return editForeign(
           letter.kind,

@@ -62,6 +62,12 @@ export const Letter = named('Letter', {
   not_corrected: Type.Optional(
     Type.String({ description: 'Why the last edit of many letters has left it unchanged.' }),
   ),
+  discarded: Type.Optional(
+    Type.Object(
+      { actor: Type.String(), reason: nullable(Type.String(), 'Null if it was not recorded.') },
+      { description: 'Who has discarded it, and why. Only lists have this. The details of a letter have `history`.' },
+    ),
+  ),
   cause_key: Type.String(),
   title: nullable(Type.String(), 'Null if the body has none.'),
   cycle: Type.Integer({ description: 'Number of redrives.' }),

@@ -7,7 +7,8 @@ import { ErrorAnswer } from '../../http/errors.ts';
 import { registerCommands } from './commands.ts';
 import { DryRunAnswer } from './dry-run.ts';
 import { bodyOf, createDeskWithLetters, insertLetters, kinds, openGuard, serve } from './letters.fixture.ts';
-import { Operation, registerOperations } from './operations.ts';
+import { Operation } from './operation-view.ts';
+import { registerOperations } from './operations.ts';
 
 async function setUp() {
   const desk = await createDeskWithLetters(installedBroker());

@@ -66,6 +66,12 @@ export async function readNextLetters(
   return rows.map(([revision, diedAt, ...columns]) => ({ ...messageOf(...columns), revision, diedAt }));
 }
 
+/** A letter that is sent again still counts as stored for its previous operation. This CTE sees the rows as they were before the change. */
+const COUNT_SENT_AGAIN = `previous as (
+  update ingestion.operations o set sent_again = o.sent_again + taken.letters
+    from (select m.operation, count(*) as letters from changed c join ingestion.messages m using (message_id) group by 1) taken
+   where o.id = taken.operation)`;
+
 const TRANSITIONS = { redrive, edit, discard, restore };
 
 /**
@@ -98,7 +104,7 @@ export async function actOn(
         select $1, m.message_id, m.cycle, m.attempt, m.reason, m.error_kind, m.error_message, m.died_at, b.body
           from changed c join ${lettersOf({ again })} m using (message_id)
                left join ingestion.message_bodies b on b.message_id = m.message_id and ${String(act === 'edit')}
-            on conflict do nothing)`,
+            on conflict do nothing)${again ? `, ${COUNT_SENT_AGAIN}` : ''}`,
       values: [id],
     });
     const ids = changedAmong(letters, changed).map(({ messageId }) => messageId);

@@ -11,6 +11,8 @@ import { tableOf } from '../sinks/table.ts';
 import { writeAudit } from '../access/users.ts';
 
 export interface Command extends Selecting {
+  /** If an operation has this ID already, the command starts no other, and resolves with that one. Default: a random ID. */
+  id?: string | undefined;
   actor: string;
   comment: string | null;
   rate: number | null;
@@ -29,7 +31,14 @@ const MAX_KINDS = 1_000;
 
 /** If no dead letters match, starts nothing and resolves with undefined. The pool's timeout must be long enough to count the dead letters. */
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
-  inTransaction(pool, (client) => insertOperation(client, command));
+  inTransaction(pool, async (client) => (await readFirstTry(client, command)) ?? insertOperation(client, command));
+
+/** Resolves with the operation that the same request has started. If that request is still running, this waits for its end. */
+async function readFirstTry(client: PoolClient, { id }: Pick<Command, 'id'>): Promise<Operation | undefined> {
+  if (id === undefined) return undefined;
+  await client.query('select pg_advisory_xact_lock(hashtextextended($1, 0))', [`start operation ${id}`]);
+  return readOperation(client, id);
+}
 
 export interface SelectedKind {
   kind: string;
@@ -91,7 +100,7 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   // If some letters of a preview have changed since, the operation reports them as skipped.
   const found = counted?.listed ?? listed?.length ?? counts.reduce((sum, { letters }) => sum + letters, 0);
   const total = Math.min(found, limit ?? Infinity);
-  const id = randomUUID();
+  const { id = randomUUID() } = command;
   const kinds = counts.slice(0, MAX_KINDS).map(({ kind }) => kind);
   const filter = recordedFilter(selection);
   const queues = [...counts.flatMap((one) => one.queues ?? []), ...(command.targets ?? [])];
@@ -140,7 +149,7 @@ export async function readStates(
   return new Map(rows.map((row) => [row.message_id, row.state]));
 }
 
-export interface EditRequest extends Pick<Command, 'targets' | 'allowedTargets'> {
+export interface EditRequest extends Pick<Command, 'id' | 'targets' | 'allowedTargets'> {
   /** The caller must have checked that the message is in its scope. */
   messageId: string;
   /** The cycle that the operator saw. */
@@ -179,11 +188,13 @@ export const startEditWith = (
   { body, check, save }: EditSteps,
 ): Promise<Operation | EditRefusal> =>
   inTransaction<Operation | EditRefusal>(pool, async (client) => {
-    const { messageId, actor, comment, targets = [], allowedTargets = null } = request;
+    const { id, messageId, actor, comment, targets = [], allowedTargets = null } = request;
+    const first = await readFirstTry(client, request);
+    if (first) return first;
     const refusal = (await refusalOfState(client, request)) ?? (await check(client));
     if (refusal !== undefined) return refusal;
     const selection = { scope: EVERYTHING, messageIds: [messageId] };
-    const command = { act: 'edit', selection, actor, comment, rate: null, maxDeadShare: null } as const;
+    const command = { id, act: 'edit', selection, actor, comment, rate: null, maxDeadShare: null } as const;
     const operation = await insertOperation(client, { ...command, targets, allowedTargets, ...(body && { body }) });
     if (operation) await save?.(client, operation.id);
     return operation ?? { refused: 'unknown' };

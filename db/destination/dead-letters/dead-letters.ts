@@ -75,7 +75,12 @@ export interface DeadLetterRow extends Death, Partial<Pick<ForeignDeath, 'queue'
   died: string;
   facts: LetterFacts | null;
   notCorrected?: string;
+  /** Set if an operation has discarded the letter. */
+  discarded?: { actor: string; reason: string | null };
 }
+
+const DISCARDED = `case when m.state = 'discarded' then (
+  select json_build_object('actor', actor, 'reason', comment) from ingestion.operations where id = m.operation and act = 'discard') end`;
 
 /** A pagination cursor. Its timestamp is a string of epoch microseconds, because a `Date` would lose precision. */
 export interface LetterPlace {
@@ -88,13 +93,18 @@ const SHOWN_DIED_AT = `coalesce(m.died_at, ${FIRST_DIED_AT})`;
 const COLUMNS = `m.message_id as "messageId", ${STATE} as state, m.source, m.kind, ${REASON} as reason, m.error_kind as "errorKind",
   m.error_message as "errorMessage", m.cause_key as "causeKey", m.title, m.cycle, m.attempt, m.died_in as queue, m.died_of as death,
   m.first_seen_at as "firstSeenAt", ${SHOWN_DIED_AT} as "diedAt", (extract(epoch from ${DIED_AT}) * 1000000)::bigint::text as died,
-  ${LETTER_FACTS} as facts, ${WHY_NOT_CORRECTED} as "notCorrected"`;
+  ${LETTER_FACTS} as facts, ${WHY_NOT_CORRECTED} as "notCorrected", ${DISCARDED} as discarded`;
 
 /** Like `rowsOf`, for a query of `COLUMNS`. Only the letters of other programs get a queue. */
 const readRows = async <Row extends DeadLetterRow>(pool: Pool, text: string, values: unknown[]): Promise<Row[]> =>
   (await rowsOf<Omit<Row, 'notCorrected'> & { notCorrected: Buffer | null }>(pool, text, values)).map(
-    ({ queue, death, notCorrected: why, ...row }) =>
-      ({ ...row, ...(queue && { queue, death }), ...(why && { notCorrected: why.toString() }) }) as unknown as Row,
+    ({ queue, death, notCorrected: why, discarded, ...row }) =>
+      ({
+        ...row,
+        ...(queue && { queue, death }),
+        ...(why && { notCorrected: why.toString() }),
+        ...(discarded && { discarded }),
+      }) as unknown as Row,
   );
 
 export interface LetterOrder {

@@ -1,8 +1,10 @@
+import { causeOf } from '../../../messages/cause.ts';
+import { ERASED_TEXT } from '../../../messages/erased.ts';
 import { hasRow, inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { type Correction, forgetRules } from './corrections.ts';
 import type { Death } from './dead-letters.ts';
 import { EVERYTHING, type Scope } from './scope.ts';
-import type { DeadLetterFilter, LetterState } from './selection.ts';
+import { askedFilter, type DeadLetterFilter, type LetterState } from './selection.ts';
 import { type Fate, HAS_FATE } from './fates.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { writeAudit } from '../access/users.ts';
@@ -68,6 +70,9 @@ export interface Operation extends Partial<Omit<Correction, 'changes'>> {
   underWay: number;
   /** Includes the letters that were not sent, and those of unknown fate. */
   deadAgain: number;
+  /** These are the parts of `deadAgain` that no operator has acted on since, and that were erased. */
+  stillDead: number;
+  erased: number;
 }
 
 type OfQueues = Pick<Operation, 'queues' | 'onlyLetters'>;
@@ -75,20 +80,24 @@ type OfQueues = Pick<Operation, 'queues' | 'onlyLetters'>;
 /** An operation only takes letters within this scope. So a caller may see it if the caller's scope includes this one. */
 export const scopeOf = ({ queues, onlyLetters }: OfQueues): Scope => (onlyLetters ? queues : EVERYTHING);
 
-/** Selects operations with their progress. Any redriven message that is neither stored nor waiting counts as dead again. */
+/** The totals only know the last operation of a message, so `sent_again` adds the stored letters that a later one has taken. */
+const STORED = '(coalesce(p.stored, 0) + o.sent_again)';
+
+/** Selects operations with their progress. Any redriven message that was not stored, and is not waiting, counts as dead again. */
 const SELECT = `
   select o.id, o.act, o.state, o.actor, o.comment, o.kinds, o.queues, o.only_letters as "onlyLetters", o.filter, o.body, o.message_ids is not null as "hasIds",
          o.again, o.to_queue as "to", o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
          o.rules, o.upload, o.changes, o.refused as "notCorrected",
          case when o.state = 'running' or p.under_way > 0 then o.waits_for end as "waitsFor", o.waits_for_queue as "waitsForQueue",
-         coalesce(p.stored, 0) as stored, coalesce(p.under_way, 0) as "underWay",
+         ${STORED} as stored, coalesce(p.under_way, 0) as "underWay", coalesce(p.dead, 0) as "stillDead", coalesce(p.erased, 0) as erased,
          case when o.act in ('redrive', 'edit')
-              then greatest(o.taken - coalesce(p.stored, 0) - coalesce(p.under_way, 0), 0) else 0 end as "deadAgain",
+              then greatest(o.taken - ${STORED} - coalesce(p.under_way, 0), 0) else 0 end as "deadAgain",
          o.ordered_at::text as place
     from ingestion.operations o left join (
            select operation, sum(messages) filter (where state = 'stored')::float8 as stored,
-                  sum(messages) filter (where state = 'waiting')::float8 as under_way
+                  sum(messages) filter (where state = 'waiting')::float8 as under_way, sum(messages) filter (where state = 'dead')::float8 as dead,
+                  sum(messages) filter (where state = 'discarded' and reason = 'erased')::float8 as erased
              from ${TOTALS_NOW} t where operation is not null group by operation
          ) p on p.operation = o.id`;
 
@@ -102,6 +111,8 @@ export interface OperationFilter {
   scope: Scope;
   kinds?: readonly string[] | undefined;
   queues?: Scope;
+  /** Selects only those that are running, paused or stopped. */
+  unfinished?: boolean | undefined;
 }
 
 /** Reads a page of operations, newest first. The cursor's time (`after.at`) is a string, because a JavaScript `Date` would lose the microseconds. */
@@ -109,14 +120,14 @@ export const readOperations = (
   pool: Pool,
   limit: number,
   after: { at: string; id: string } | undefined,
-  { scope, kinds, queues }: OperationFilter,
+  { scope, kinds, queues, unfinished = false }: OperationFilter,
 ): Promise<(Operation & { place: string })[]> =>
   rowsOf(pool, {
-    name: 'read_operations',
+    name: unfinished ? 'read_unfinished_operations' : 'read_operations',
     text: `${SELECT}
      where (o.ordered_at, o.id) < (coalesce($1::timestamptz, 'infinity'), coalesce($2::uuid, '${LAST_ID}'))
        and ($4::text[] is null or o.kinds && $4) and ($5::text[] is null or o.queues && $5)
-       and ($6::text[] is null or o.only_letters and o.queues <@ $6)
+       and ($6::text[] is null or o.only_letters and o.queues <@ $6) ${unfinished ? 'and o.finished_at is null' : ''}
      order by o.ordered_at desc, o.id desc limit $3`,
     values: [after?.at, after?.id, limit, kinds, queues, scope],
   });
@@ -165,7 +176,9 @@ export function changeOperation(
       [id, to],
     );
     if (to === 'cancelled' && operation.changes) await forgetRules(client, id);
-    await writeAudit(client, { actor, action, detail: { operation: id }, queues: scopeOf(operation) ?? undefined });
+    const { act: of, total, filter } = operation;
+    const detail = { operation: id, of, total, ...(filter && { filter: askedFilter(filter) }) };
+    await writeAudit(client, { actor, action, detail, queues: scopeOf(operation) ?? undefined });
     return {
       operation: {
         ...operation,
@@ -177,7 +190,7 @@ export function changeOperation(
   });
 }
 
-type ActedState = 'sent' | 'stored' | 'dead_again' | 'marked' | Fate;
+type ActedState = 'sent' | 'stored' | 'dead_again' | 'marked' | 'erased' | Fate;
 
 /** A message changed by an operation, along with its preceding failure. */
 interface ActedMessage extends Death {
@@ -198,19 +211,32 @@ export const readActed = (
     pool,
     `select * from (
        select a.message_id as "messageId", a.cycle, a.attempt, a.reason, a.error_kind as "errorKind",
-              a.error_message as "errorMessage", a.at, s.why,
+              a.error_message as "errorMessage", a.at, case when ${HAS_FATE} then s.why end as why,
               case when o.act in ('discard', 'restore') then 'marked'
-                   when m.operation = o.id and m.state = 'stored' then 'stored'
+                   when m.operation = o.id and m.state = 'stored' or s.state = 'not_seen_again' then 'stored'
                    when m.operation = o.id and m.state = 'waiting' then 'sent'
-                   else coalesce(s.state, 'dead_again') end as state
+                   when ${HAS_FATE} then s.state
+                   when m.operation = o.id and m.reason = 'erased' then 'erased'
+                   else 'dead_again' end as state
          from ingestion.operations o join ingestion.acts a on a.operation = o.id left join ingestion.messages m using (message_id)
-              left join ingestion.letter_sends s on s.message_id = a.message_id and s.operation = o.id and ${HAS_FATE}
+              left join ingestion.letter_sends s on s.message_id = a.message_id and s.operation = o.id and s.origin <> 'return'
         -- The edit of another program's letter is in acts before its operation has taken the letter.
         where o.id = $1 and (o.act <> 'edit' or o.taken > 0) and a.message_id > coalesce($2::uuid, '00000000-0000-0000-0000-000000000000')
      ) acted
       where $3::text is null or state = $3 order by "messageId" limit $4`,
     [id, after ?? null, state ?? null, limit],
   );
+
+/**
+ * Maps operations that select one cause to the text of that cause. It comes from a letter that the operation has taken, so erasure and
+ * `hide` apply to it. An operation without such a letter is left out.
+ */
+export async function readCauses(pool: Pool, ids: readonly string[]): Promise<Map<string, string>> {
+  const text = `select id, a.error_message as error from unnest($1::uuid[]) as o (id)
+                 cross join lateral (select error_message from ingestion.acts where operation = o.id and error_message <> $2 limit 1) a`;
+  const rows = ids.length > 0 ? await rowsOf<Record<'id' | 'error', string>>(pool, text, [ids, ERASED_TEXT]) : [];
+  return new Map(rows.map(({ id, error }) => [id, causeOf(error)]));
+}
 
 /** Returns the most frequent error among the messages that died again. */
 export async function readWorstError(pool: Pool, id: string): Promise<string | undefined> {

@@ -126,3 +126,21 @@ test('a result that has copied an awaited outcome refers to it, unless it was st
   expect(await resultOf(parent)).toMatchObject({ outcome: { id: child, result: null } });
   expect(await resultOf(later)).toEqual({ outcome });
 });
+
+test('an operation keeps the count of its stored letters that a later one has sent again', async () => {
+  const [first, second, third, letter] = [randomUUID(), randomUUID(), randomUUID(), randomUUID()];
+  await pool.query('alter table operations drop column sent_again');
+  for (const [cycle, id] of [first, second, third].entries()) {
+    const text = `insert into operations (id, act, actor, total, again) values ($1, 'redrive', 'ann', 1, $2)`;
+    await pool.query(text, [id, id === third]);
+    await pool.query('insert into acts (operation, message_id, cycle, attempt) values ($1, $2, $3, 1)', [
+      id,
+      letter,
+      cycle,
+    ]);
+  }
+  await migrate('0129_letters_sent_again');
+  expect(await rowsOf(pool, 'select id, sent_again from operations where sent_again > 0')).toEqual([
+    { id: second, sent_again: 1 },
+  ]);
+});
