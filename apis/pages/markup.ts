@@ -1,5 +1,7 @@
 import { escaped } from '../http/error-page.ts';
+import { balanceTexts } from './browser/text/balance-texts.js';
 import { deskTexts } from './browser/text/desk-texts.js';
+import { operationTexts } from './browser/text/operation-texts.js';
 import { kindTexts } from './browser/text/kind-texts.js';
 import { createText } from './browser/text/language.js';
 import { liveTexts } from './browser/text/live-texts.js';
@@ -186,6 +188,8 @@ const overview = (attribute: string) => html`
 const textsOf = (additions: readonly PageAdditions[]): Texts =>
   additions.reduce<Texts>((all, { texts }) => ({ ...all, ...texts }), {
     ...deskTexts,
+    ...balanceTexts,
+    ...operationTexts,
     ...liveTexts,
     ...kindTexts,
     ...queueTexts,

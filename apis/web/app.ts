@@ -158,10 +158,11 @@ export async function pagesOf(
     sources: hasTables || kinds.ofTables !== undefined,
     tables: hasTables,
     jobs: hasJobs,
+    letters: namesOfForeign(kinds).length > 0,
   };
-  const lacks = (['broker', 'jobs', 'sources', 'tables'] as const).filter((feature) => !has[feature]);
+  const lacks = (['broker', 'jobs', 'letters', 'sources', 'tables'] as const).filter((feature) => !has[feature]);
   const sample = sampleOf(kinds);
-  return webPages(isPrivate && sample !== undefined ? '' : sample, additions, lacks, namesOfForeign(kinds).length > 0);
+  return webPages(isPrivate && sample !== undefined ? '' : sample, additions, lacks, has.letters);
 }
 
 /** Adds `<body>` attributes that tell page scripts whether a login is required, and whether a proxy, a host or a link handles logins. */

@@ -140,7 +140,7 @@ const NEUTRAL: Record<string, string[]> = {
     step: [],
   },
   ...{ reason: ['attempts_exhausted'], died_from: ['2020-01-01'], died_before: ['2999-01-01'] },
-  ...{ exact: ['true'], content: ['true'], received: ['true'] },
+  ...{ exact: ['true'], content: ['true'], received: ['true'], unfinished: ['true'] },
 };
 
 interface Call {

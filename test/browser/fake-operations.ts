@@ -6,13 +6,12 @@ import { DiscardCommand, RedriveCommand, RestoreCommand } from '../../apis/web/d
 import { EditCommand, editOf } from '../../apis/web/dead-letters/edit.ts';
 import { NO_FATES } from '../../db/destination/dead-letters/fates.ts';
 import { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
+import { Operation, shownOperation } from '../../apis/web/dead-letters/operation-view.ts';
 import {
-  Operation,
   OperationMessagePage,
   OperationMessageQuery,
   OperationPage,
   OperationQuery,
-  shownOperation,
 } from '../../apis/web/dead-letters/operations.ts';
 import { isSentAgain, leftOfCanary, TAKES } from '../../db/destination/dead-letters/operations.ts';
 import config from '../../ingestion.config.ts';
@@ -40,7 +39,7 @@ function startOperation(letters: readonly MadeUpLetter[], ordered: Ordered): Mad
     ...{ comment: null, filter: null, rate: null, maxDeadShare: null, edited: undefined, ...ordered },
     ...{ canaryStep: ordered.maxDeadShare == null ? null : 1, canaryTaken: 0, canaryDead: 0 },
     ...{ orderedAt: new Date(), finishedAt: null },
-    ...{ total: letters.length, taken: 0, stored: 0, underWay: 0, deadAgain: 0 },
+    ...{ total: letters.length, taken: 0, stored: 0, underWay: 0, deadAgain: 0, stillDead: 0, erased: 0 },
     kinds: [...new Set(letters.map(({ kind }) => kind))],
     left: [...letters].sort((a, b) => (a.died_at ?? '').localeCompare(b.died_at ?? '')),
     acted: [],
@@ -215,9 +214,11 @@ export function registerMadeUpOperations(app: HttpServer, desk: MadeUpDesk, logi
   app.get(
     '/v0/operations',
     { schema: { querystring: OperationQuery, response: { 200: OperationPage } } },
-    ({ query: { after, limit, kind } }) => {
+    ({ query: { after, limit, kind, unfinished } }) => {
       for (const operation of desk.operations) advance(operation, desk);
-      const fitting = desk.operations.filter(({ kinds }) => kind === undefined || kinds.includes(kind));
+      const fitting = desk.operations.filter(
+        ({ kinds, finishedAt }) => (kind === undefined || kinds.includes(kind)) && !(unfinished && finishedAt),
+      );
       const { rows, next } = pageAt(fitting, after, limit);
       return { operations: rows.map(shown), next };
     },
@@ -254,7 +255,7 @@ export function registerMadeUpOperations(app: HttpServer, desk: MadeUpDesk, logi
 
 /** Converts an operation with the real code. */
 const shown = (operation: MadeUpOperation) =>
-  shownOperation(operation, config.kinds, NO_FATES, {
+  shownOperation({ ...operation, stillDead: operation.deadAgain }, config.kinds, NO_FATES, {
     ...NO_FATES,
     error: operation.acted.findLast(({ message }) => message.state === 'dead_again')?.message.error_message,
   });

@@ -1,4 +1,6 @@
 import { auditTexts } from '../../apis/pages/browser/text/audit-texts.js';
+import { balanceTexts } from '../../apis/pages/browser/text/balance-texts.js';
+import { operationTexts } from '../../apis/pages/browser/text/operation-texts.js';
 import { commandTexts } from '../../apis/pages/browser/text/command-texts.js';
 import { correctionTexts } from '../../apis/pages/browser/text/correction-texts.js';
 import { knownTexts } from '../../apis/pages/browser/text/known-texts.js';
@@ -15,6 +17,8 @@ import { schedulerTexts } from '../../apis/pages/browser/text/line-texts.js';
 export const LIBRARY_TEXTS = {
   ...deskTexts,
   ...auditTexts,
+  ...balanceTexts,
+  ...operationTexts,
   ...commandTexts,
   ...correctionTexts,
   ...knownTexts,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { Static } from 'typebox';
-import type { Operation } from '../../apis/web/dead-letters/operations.ts';
+import type { Operation } from '../../apis/web/dead-letters/operation-view.ts';
 import { judgeSource } from '../../apis/web/balance/verdict.ts';
 import { partsOf } from '../../apis/pages/browser/dead-letters/balance.js';
 import {

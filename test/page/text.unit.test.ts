@@ -56,13 +56,13 @@ test.each([
   ],
   ['pt-BR', /mensage(?!m de erro)|destino(?! conhecido)|processo web|broker|publica|orige[mn]|balanço|tabela/i],
 ])('a project without a broker has only the words of jobs (%s)', (locale, absent) => {
-  const { known } = createText(LIBRARY_TEXTS, locale, ['broker', 'sources', 'tables']);
+  const { known } = createText(LIBRARY_TEXTS, locale, ['broker', 'letters', 'sources', 'tables']);
   const shown = Object.keys(LIBRARY_TEXTS).flatMap((key) => (NEEDS_BROKER.test(key) ? [] : known(key, '')));
   expect(shown.filter((text) => absent.test(text))).toEqual([]);
 });
 
 test('the words of jobs keep capitals, plurals and values, and replace only texts that exist', () => {
-  const { text, count } = createText(LIBRARY_TEXTS, 'en', ['broker']);
+  const { text, count } = createText(LIBRARY_TEXTS, 'en', ['broker', 'letters']);
   expect([text('jobs.title'), text('totals.stored'), count('missed.stored', 2)]).toEqual([
     'Jobs',
     'Succeeded',
@@ -76,9 +76,9 @@ test('the words of jobs keep capitals, plurals and values, and replace only text
 });
 
 test.each([
-  ['broker sources tables', { broker: false }],
-  ['sources tables', {}],
-  ['tables', { sources: { shop: { tables: {} } } }],
+  ['broker letters sources tables', { broker: false }],
+  ['letters sources tables', {}],
+  ['letters tables', { sources: { shop: { tables: {} } } }],
 ])('the pages know that a project lacks: %s', async (lacks, more) => {
   const kinds = [defineKind({ name: 'mail', data: Type.Object({}), handle: () => undefined })];
   const { html } = await pagesOf(defineConfig({ kinds, ...more }).kinds);

@@ -56,7 +56,7 @@ describeDesk((desk) => {
     const [stored] = desk.state.letters;
     if (stored) stored.cycle = 3;
     await send.click();
-    await edit.getByText('someone else changed this dead letter').waitFor();
+    await edit.getByText('this dead letter changed while').waitFor();
     await edit.getByRole('button', { name: 'Check its current state and keep my text' }).click();
     await edit.getByText('It is a dead letter again, after rerun 3.').waitFor();
     expect(await edit.getByLabel('Price').inputValue()).toBe('19.90');

@@ -80,7 +80,7 @@ describeDesk((desk) => {
     await page.getByRole('dialog').getByRole('button', { name: 'Redrive', exact: true }).click();
     await page.getByText('queue billing does not exist').waitFor();
     expect(await page.getByText('Sent to queue').count()).toBe(0);
-    expect(asked).toEqual([{ selection: { message_ids: [ID] }, again: true, dry_run: true }]);
+    expect(asked).toEqual([{ selection: { message_ids: [ID] }, again: true, dry_run: true, canary: {} }]);
   });
 
   test('offers to cancel a retry or to run it now only until it is sent', async () => {

@@ -140,7 +140,7 @@ describeDesk((desk) => {
   test('shows no dead-letter queue before the login if there is no broker', async () => {
     desk.state.needsLoginToRead = true;
     const { page } = await desk.visit();
-    await setFlags(page, { lacks: 'broker' });
+    await setFlags(page, { lacks: 'broker letters' });
     await page.reload();
     await page.getByText('Log in to see the dead letters').waitFor();
     await page.locator('#audit').waitFor();

@@ -2,6 +2,7 @@ import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { onDemand } from '../view/dialog.js';
 import { bones, button, foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
+import { discardNote } from '../message/discarded.js';
 import { createList, MAX } from '../view/list.js';
 import { ask } from '../view/request.js';
 import { commandButtons, whyNot } from './components.js';
@@ -129,6 +130,7 @@ export function createLetters(page, filter, sum) {
             ${letter.holds_wait && html`<span class="toned firm">${text('letters.holds-wait')}</span>`}
             ${letter.known && html`<span class="firm">${foreignText(text('letters.known', { note: letter.known.note }))}</span>`}
             ${letter.not_corrected && html`<span class="firm">${foreignText(text('letters.not-corrected', { why: letter.not_corrected }))}</span>`}
+            ${letter.discarded && html`<span class="firm">${discardNote(page, letter.discarded)}</span>`}
             ${letter.fate && html`<span class="firm">${text(`send.${letter.fate.state}`)}</span>`}
             <span
               >${sends > 0 ? (letter.queue ? count('letters.sends', sends) : text('messages.cycle', { cycle })) : ''}</span
@@ -260,7 +262,7 @@ export function createLetters(page, filter, sum) {
             ${list.isBusy && list.items.length === 0 ? bones('bone', 6) : repeat(list.items, keyOf, row)}
           </ul>
           ${stateOf('letters-state', said())}
-          ${unread > 0 && !list.isBusy && list.failure === '' ? html`<p class="well small" id="letters-unread">${count('search.unread', unread)}</p>` : nothing}
+          ${unread > 0 && !list.isBusy && list.failure === '' ? html`<p class="well small" id="letters-unread">${count(page.session.isViewer() ? 'search.unread' : 'search.unread.login', unread)}</p>` : nothing}
           ${one && list.items.length === 0 && !list.isBusy ? wideButton(text('messages.open-id'), () => page.openLetter(one)) : nothing}
           ${list.next === null ? nothing : wideButton(text('more'), list.more)}
         `,

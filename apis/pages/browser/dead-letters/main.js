@@ -1,7 +1,9 @@
 import { html, nothing } from 'lit-html';
 import { followMessageLinks } from '../message/links.js';
+import { balanceTexts } from '../text/balance-texts.js';
 import { deskTexts } from '../text/desk-texts.js';
 import { listTexts } from '../text/list-texts.js';
+import { operationTexts } from '../text/operation-texts.js';
 import { has } from '../text/project.js';
 import { onDemand, whenLoaded } from '../view/dialog.js';
 import { kindLink } from '../view/hash-link.js';
@@ -27,7 +29,7 @@ import { startQueue } from './queue.js';
 if (location.hash === '#lanes')
   location.replace(`${kindLink({ name: new URLSearchParams(location.search).get('kind') ?? undefined })}#lanes`);
 
-const base = startPage(/** @type {DeskTexts} */ ({ ...deskTexts, ...listTexts }));
+const base = startPage(/** @type {DeskTexts} */ ({ ...deskTexts, ...balanceTexts, ...listTexts, ...operationTexts }));
 /** @type {import('./components.js').Desk} */
 const page = withCommands(withSession(base, { why: base.text.text('login.why') }), (operation) => {
   operations.onStarted(operation);

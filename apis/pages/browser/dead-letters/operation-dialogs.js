@@ -4,28 +4,20 @@ import { has } from '../text/project.js';
 import { field, openForm } from '../view/forms.js';
 import { button, foreignText, icon, table } from '../view/html.js';
 import { parseJson } from '../view/json.js';
-import { ask, post, RequestFailed, whyItFailed } from '../view/request.js';
+import { post, RequestFailed, whyItFailed } from '../view/request.js';
 import { hint } from '../message/timeline.js';
 import { SYMBOLS } from './components.js';
+import { followCycle } from './edit-conflict.js';
 import { draftOf, isRecord } from './message-text.js';
+import { whyNotStarted } from './not-started.js';
 import { extension } from './extension.js';
 
 /** @import { Command, Desk, LetterDetails } from './components.js' */
 /** @import { Values } from '../view/forms.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dry-run.ts').DryRunAnswer>} DryRunAnswer */
 
-/** Errors that no edit can resolve. @type {Set<string | undefined>} */
-const PERMANENT_ERRORS = new Set(['LETTER_IS_COPY', 'ORDER_STORED', 'STEPS_DONE']);
-
 /** The preview follows the name of a queue, or a rule, once the user has stopped typing for this many milliseconds. */
 const TYPING_PAUSE = 500;
-
-/** @param {Desk} page @param {unknown} error */
-export function whyNotStarted({ text: texts }, error) {
-  // The command may have been accepted even though no response arrived, so a retry could run it twice.
-  if (error instanceof RequestFailed && error.status === undefined) return texts.text('command-unknown');
-  return texts.text('command-failed', { why: whyItFailed(error, texts) });
-}
 
 /**
  * The rules of an edit. `current` returns the fields of the request, once there is a rule. `onInput` returns false for other inputs.
@@ -57,7 +49,8 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let typing;
 
-  const inputs = () => JSON.stringify([to, rules?.current()]);
+  const inputs = () => JSON.stringify([to, hasCanary, rules?.current()]);
+  const hasLetters = () => plain?.kinds.some((of) => of.sends_back) === true;
   const lacksRules = () => rules !== undefined && rules.current() === undefined;
 
   async function preview() {
@@ -68,7 +61,9 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
     try {
       // The API requires a discard reason even for a dry run. The user has not entered one yet, so send a placeholder.
       const wanted = { selection, again, to, ...rules?.current(), dry_run: true, ...(isDiscard && { reason: '–' }) };
-      const answer = /** @type {DryRunAnswer} */ (await page.withLogin(() => post(path, wanted)));
+      // Some letters can only be sent without a canary.
+      const canary = hasCanary ? {} : undefined;
+      const answer = /** @type {DryRunAnswer} */ (await page.withLogin(() => post(path, { ...wanted, canary })));
       if (asked !== inputs()) return;
       counted = answer;
       if (to === undefined) plain = answer;
@@ -97,8 +92,14 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
     typing = setTimeout(() => void preview(), delay);
   }
 
+  function toggleCanary() {
+    hasCanary = !hasCanary;
+    if (hasLetters() || !counted) previewAgain(0);
+    form.draw();
+  }
+
   function queueChoice() {
-    if (kind !== 'redrive' || !plain?.kinds.some((of) => of.sends_back)) return nothing;
+    if (kind !== 'redrive' || !plain || !hasLetters()) return nothing;
     const candidates = [...new Set(plain.refusals?.flatMap((of) => of.candidates ?? []))];
     const queues = [...new Set([...candidates, ...(plain.queues ?? [])])];
     const candidateButton = (/** @type {string} */ queue) => html`
@@ -169,7 +170,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   const redriveOptions = (faults) => html`
     <div class="box entry">
       <label class="line firm">
-        <input type="checkbox" checked @change=${() => (hasCanary = !hasCanary)} />
+        <input type="checkbox" checked @change=${toggleCanary} />
         <span>${text('redrive.canary')}</span>
       </label>
       <p class="note">${text('redrive.canary.hint')}</p>
@@ -193,7 +194,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
       <ul class="cluster" ?hidden=${inWords.length === 0}>
         ${inWords.map((said) => html`<li class="pill chip" data-tone="info">${foreignText(said)}</li>`)}
       </ul>
-      <p>${text(`${name}.lead`)}</p>
+      <p>${text(kind === 'redrive' && (hasLetters() || !has('jobs')) ? 'redrive.lead.letters' : `${name}.lead`)}</p>
       ${queueChoice()} ${rules?.fields()}
       <section class="dry-run well stack" aria-live="polite" aria-label=${text('dry-run.title')}>${dryRun()}</section>
       ${isSent ? redriveOptions(faults) : nothing}
@@ -244,43 +245,17 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
 export function openEdit(page, letter) {
   page.addTexts(commandTexts);
   const { text } = page.text;
-  const path = `/v0/dead-letters/${encodeURIComponent(letter.message_id)}`;
   const draft = draftOf(letter);
   const fields = extension.editFields?.(page, letter);
   let json = draft.text;
-  let { cycle } = letter;
-
-  /** Fetches the dead letter's current cycle, so that the edit can be resubmitted without a conflict. */
-  async function takeNewest() {
-    try {
-      const now = /** @type {LetterDetails} */ (await ask(path, {}, AbortSignal.timeout(30_000)));
-      const last = now.history.at(-1);
-      const by = last && text('edit.conflict.by', { actor: last.actor, what: text(`event.${last.action}`) });
-      ({ cycle } = now);
-      const said = text(now.state === 'dead' ? 'edit.conflict.taken' : 'edit.conflict.gone', {
-        cycle,
-        state: text(`state.${now.state}`),
-      });
-      form.say(`${said} ${by ?? ''}`);
-    } catch (error) {
-      form.say(text('failed', { why: whyItFailed(error, page.text) }));
-    }
-  }
+  const cycle = followCycle(page, letter, (said) => form.say(said));
 
   /** @param {unknown} error */
   function explain(error) {
+    const isRefused = error instanceof RequestFailed && (error.status === 400 || error.status === 422);
+    if (!isRefused) return { failure: cycle.explain(error) };
     const why = whyItFailed(error, page.text);
-    const { status, code } = error instanceof RequestFailed ? error : {};
-    if (status === 400 || status === 422) return { faults: { [fields?.fieldOfRefusal(why) ?? 'json']: why } };
-    if (status !== 409) return { failure: whyNotStarted(page, error) };
-    if (PERMANENT_ERRORS.has(code)) return { failure: why };
-    return {
-      failure: html`
-        <p>${text('edit.conflict')}</p>
-        <p class="quiet">${why}</p>
-        ${button(text('edit.conflict.again'), takeNewest, 'button is-small')}
-      `,
-    };
+    return { faults: { [fields?.fieldOfRefusal(why) ?? 'json']: why } };
   }
 
   const form = openForm(page, {
@@ -309,7 +284,11 @@ export function openEdit(page, letter) {
     check: () => ({ json: isRecord(parseJson(json)) ? '' : text('edit.fault') }),
     send({ comment }) {
       const body = parseJson(json);
-      return page.startOperation(`${path}/edit`, { body, cycle, comment: comment?.trim() || undefined });
+      return page.startOperation(`${cycle.path}/edit`, {
+        body,
+        cycle: cycle.current(),
+        comment: comment?.trim() || undefined,
+      });
     },
     explain,
   });

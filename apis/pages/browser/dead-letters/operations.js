@@ -5,10 +5,11 @@ import { bones, foreignText, icon, panel, stateOf, wideButton } from '../view/ht
 import { createPoll } from '../view/poll.js';
 import { ask, post } from '../view/request.js';
 import { bar, EVERY, legendEntry, openTable, operatorButton, SYMBOLS, whyStale } from './components.js';
+import { selectionInWords } from './recorded-selection.js';
 
 /** @import { Desk } from './components.js' */
 /** @import { FilterForm } from './filter.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/operations.ts').Operation>} Operation */
+/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/operation-view.ts').Operation>} Operation */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/operations.ts').OperationPage>} OperationPage */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/operations.ts').OperationMessagePage>} OperationMessagePage */
 /** @typedef {'pause' | 'resume' | 'cancel'} Control */
@@ -20,16 +21,17 @@ const MAX_AT_ONCE = 200;
 /** How long the notice about a new operation is shown, in milliseconds. */
 const NOTICE_DURATION = 12_000;
 
-/** @typedef {'dead_again' | 'not_sent' | 'unknown'} AtDesk */
+/** @typedef {'dead_again' | 'not_sent' | 'unknown' | 'erased'} AtDesk */
 /** @param {string} name @returns {name is AtDesk} */
-const isAtDesk = (name) => ['dead_again', 'not_sent', 'unknown'].includes(name);
+const isAtDesk = (name) => ['dead_again', 'not_sent', 'unknown', 'erased'].includes(name);
 
-/** The API's `dead_again` includes the other two counts. @param {Pick<Operation['messages'], AtDesk>} counts */
-const partsAtDesk = ({ dead_again, not_sent = 0, unknown = 0 }) =>
+/** The API's `dead_again` includes the other counts. @param {Pick<Operation['messages'], AtDesk>} counts */
+const partsAtDesk = ({ dead_again, not_sent = 0, unknown = 0, erased = 0 }) =>
   /** @type {const} */ ([
-    { name: 'dead_again', count: dead_again - not_sent - unknown },
+    { name: 'dead_again', count: dead_again - not_sent - unknown - erased },
     { name: 'not_sent', count: not_sent },
     { name: 'unknown', count: unknown },
+    { name: 'erased', count: erased },
   ]);
 
 /** Returns the controls available in the operation's current state. @param {Operation} operation @returns {Control[]} */
@@ -55,7 +57,7 @@ export function progressOf(operation) {
     { name: 'marked', count: isSent ? 0 : sent },
     { name: 'not_corrected', count: not_corrected },
     { name: 'skipped', count: skipped },
-    { name: 'waiting', count: waiting },
+    { name: operation.state === 'cancelled' ? 'left' : 'waiting', count: waiting },
   ]);
   return { parts, share: total === 0 ? 1 : Math.min(1, (total - waiting) / total) };
 }
@@ -86,7 +88,7 @@ export function whyItStands({ text: { text, count }, formats }, operation) {
 export function createOperations(page, filter) {
   const { formats, notices } = page;
   const { text, count } = page.text;
-  /** Newest first. @type {readonly Operation[]} */
+  /** The unfinished ones come first, and then the newest. @type {readonly Operation[]} */
   let operations = [];
   let limit = FEW;
   let hasMore = false;
@@ -101,19 +103,27 @@ export function createOperations(page, filter) {
     else notices.hide(`stopped-${id}`);
   }
 
+  /** @param {number} most @param {AbortSignal} signal @param {'true'} [unfinished] */
+  async function readNewest(most, signal, unfinished) {
+    const { kind, queue, queues } = filter.current();
+    /** @type {OperationPage} */
+    const all = { operations: [], next: null };
+    do {
+      const atOnce = Math.min(MAX_AT_ONCE, most - all.operations.length);
+      const query = { limit: String(atOnce), after: all.next ?? undefined, kind, queue, queues, unfinished };
+      const page = /** @type {OperationPage} */ (await ask('/v0/operations', query, signal));
+      all.operations.push(...page.operations);
+      all.next = page.next;
+    } while (all.next !== null && all.operations.length < most);
+    return all;
+  }
+
   const poll = createPoll(page, {
     async read(signal) {
-      /** @type {OperationPage} */
-      const all = { operations: [], next: null };
-      do {
-        const atOnce = Math.min(MAX_AT_ONCE, limit - all.operations.length);
-        const { kind, queue, queues } = filter.current();
-        const query = { limit: String(atOnce), after: all.next ?? undefined, kind, queue, queues };
-        const page = /** @type {OperationPage} */ (await ask('/v0/operations', query, signal));
-        all.operations.push(...page.operations);
-        all.next = page.next;
-      } while (all.next !== null && all.operations.length < limit);
-      return all;
+      const { operations: newest, next } = await readNewest(limit, signal);
+      const unfinished = next === null ? [] : (await readNewest(MAX_AT_ONCE, signal, 'true')).operations;
+      const all = [...new Map([...newest, ...unfinished].map((one) => [one.id, one])).values()];
+      return { operations: all.sort((a, b) => Number(a.finished_at !== null) - Number(b.finished_at !== null)), next };
     },
     every: () => EVERY,
     onAnswer(answer) {
@@ -152,11 +162,12 @@ export function createOperations(page, filter) {
     });
 
   /** @param {Operation} operation */
-  function inWords({ filter: of, messages, kind, changes }) {
-    if (kind === 'edit' && !changes) return text('scope.this');
-    if (of === null) return count('scope.selected', messages.total);
-    const state = of.state === 'retrying' || of.state === 'dead_or_retrying' ? of.state : 'dead';
-    return filter.inWords({ ...of, state }).join(' · ') || text('scope.every');
+  function inWords({ filter: of, queues, to, messages, ...operation }) {
+    const cause = operation.cause ?? filter.causes.get(of?.cause_key ?? '');
+    const ofLetters = queues.length > 1 ? queues.filter((queue) => queue !== to) : queues;
+    const labels = selectionInWords(page, { filter: of, queues: ofLetters, cause });
+    if (of === null) return [...labels, count('recorded.by-id', messages.total)];
+    return Object.keys(of).length > 0 ? labels : [text('scope.every'), ...labels];
   }
 
   /** Lists the operation's kinds, unless its filter already specifies a kind. @param {Operation} operation */
@@ -219,13 +230,14 @@ export function createOperations(page, filter) {
           <span class="pill to-end">${text(`operation.state.${state}`)}</span>
         </div>
         <p class="note">${foreignText(actor)} · <time datetime=${startedAt}>${formats.dateTime(startedAt)}</time></p>
-        <p class="small">${foreignText(inWords(operation))}</p>
+        ${inWords(operation).map((label) => html`<p class="small">${foreignText(label, 'clamp')}</p>`)}
         ${operation.to ? html`<p class="small firm">${foreignText(text('operation.to', { queue: operation.to }))}</p>` : nothing}
         ${operation.changes && html`<p class="small firm">${foreignText(operation.changes.join(', ') || text('operation.from-file'))}</p>`}
         <p class="note">${kindsOf(operation)}</p>
         ${comment === null ? nothing : html`<p class="comment small">${foreignText(comment)}</p>`}
         <p class=${state === 'stopped' ? 'fault small firm' : 'note'}>${reasonOf(operation)}</p>
         ${operation.reasons?.map(({ fate, why, count: n }) => html`<p class="note">${text(`send.${fate}`)} (${formats.number(n)}): <span lang="en">${foreignText(why)}</span></p>`)}
+        ${messages.handled_since ? html`<p class="note">${count('operation.handled-since', messages.handled_since)}</p>` : nothing}
         ${operation.repeated ? html`<p class="note">${count('operation.repeated', operation.repeated)}</p>` : nothing}
         ${operation.refusals?.map(({ why, count: n }) => html`<p class="note">${foreignText(text('letters.not-corrected', { why }))} (${formats.number(n)})</p>`)}
         <div role="progressbar" aria-labelledby="operation-${id}" aria-valuenow=${Math.round(share * 100)}>
@@ -247,7 +259,7 @@ export function createOperations(page, filter) {
     load: poll.now,
     /** Shows an operation that was just started. @param {Operation} operation */
     onStarted(operation) {
-      operations = [operation, ...operations];
+      operations = [operation, ...operations.filter(({ id }) => id !== operation.id)];
       notices.show('started', {
         tone: 'info',
         text: count(`started.${operation.kind}`, operation.messages.total),
@@ -260,8 +272,9 @@ export function createOperations(page, filter) {
     view() {
       const failure = whyStale(page, poll);
       const isBusy = poll.answeredAt === '' && failure === '';
-      const { kind } = filter.current();
-      const said = isBusy || operations.length > 0 ? '' : text(kind ? 'operations.none-fit' : 'operations.none');
+      const { kind, queue, queues } = filter.current();
+      const none = (queue ?? queues) ? 'operations.none-here' : 'operations.none';
+      const said = isBusy || operations.length > 0 ? '' : text(kind ? 'operations.none-fit' : none);
       const head = kind && html`<p class="note">${foreignText(text('operations.of-kind', { kind }))}</p>`;
       return panel(
         'operations',

@@ -6,7 +6,8 @@ import { foreignText, icon } from '../view/html.js';
 import { parseJson } from '../view/json.js';
 import { ask, whyItFailed } from '../view/request.js';
 import { isRecord } from '../dead-letters/message-text.js';
-import { whyNotStarted } from '../dead-letters/operation-dialogs.js';
+import { followCycle } from '../dead-letters/edit-conflict.js';
+import { indented, inLayoutOf } from './json-layout.js';
 
 /** @import { Desk, LetterDetails } from '../dead-letters/components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/desk/editor.ts').LetterDraft>} Draft */
@@ -27,28 +28,34 @@ function changesOf(draft, { text, headers = '', queue }) {
   const changed = Object.entries(headersIn(headers) ?? {}).filter(([name, value]) => draft.headers[name] !== value);
   // A text area turns every line break into a line feed.
   const typed = text?.replace(/\r\n?/g, '\n');
-  const isChanged = typed !== undefined && typed !== before.replace(/\r\n?/g, '\n');
+  const shown = indented(before);
+  const isTouched = typed !== undefined && typed !== shown.replace(/\r\n?/g, '\n');
+  const after = isTouched
+    ? inLayoutOf(before, shown.includes('\r\n') ? typed.replaceAll('\n', '\r\n') : typed)
+    : before;
   return {
-    ...(isChanged && { text: before.includes('\r\n') ? typed.replaceAll('\n', '\r\n') : typed }),
+    ...(after !== before && { text: after }),
     ...(changed.length > 0 && { headers: /** @type {object} */ (Object.fromEntries(changed)) }),
     ...(queue && { queue }),
   };
 }
 
 /** @param {Desk} page @param {LetterDetails} letter */
-export function openForeignEdit(page, { message_id: id, cycle }) {
+export function openForeignEdit(page, letter) {
   page.addTexts(commandTexts);
   const { text } = page.text;
-  const path = `/v0/dead-letters/${encodeURIComponent(id)}`;
+  const cycle = followCycle(page, letter, (said) => form.say(said));
+  const { path } = cycle;
   /** @type {Draft | undefined} */
   let draft;
+  let shownBody = '';
 
   /** @param {Draft} draft @param {import('../view/forms.js').Values} faults */
   const fields = ({ text: body, refusal: why, headers, queues }, faults) => html`
     ${
       body === null
         ? html`<p class="note">${foreignText(text('edit.body.stays', { why: why ?? '' }))}</p>`
-        : field('text', text('edit.body'), { ...CODE, value: body, rows: 10 })
+        : field('text', text('edit.body'), { ...CODE, value: shownBody, rows: 14 })
     }
     ${field('headers', text('edit.headers'), {
       ...{ ...CODE, value: JSON.stringify(headers, null, 2), rows: 5 },
@@ -77,15 +84,16 @@ export function openForeignEdit(page, { message_id: id, cycle }) {
     send: (values) =>
       page.startOperation(`${path}/edit`, {
         changes: draft && changesOf(draft, values),
-        cycle,
+        cycle: cycle.current(),
         comment: values.comment?.trim() || undefined,
       }),
-    explain: (error) => ({ failure: foreignText(whyNotStarted(page, error)) }),
+    explain: (error) => ({ failure: cycle.explain(error) }),
   });
   page
     .withLogin(() => ask(`${path}/draft`, {}, AbortSignal.timeout(30_000)))
     .then((answer) => {
       draft = /** @type {Draft} */ (answer);
+      shownBody = indented(draft.text ?? '');
       form.draw();
     })
     .catch((/** @type {unknown} */ error) => form.say(text('failed', { why: whyItFailed(error, page.text) })));

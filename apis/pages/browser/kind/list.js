@@ -125,7 +125,7 @@ export function createMessageList(page) {
     const all = length > 0 ? count('found.all', length) : text('found.none');
     return html`${next === null && !after ? all : count('found.part', length, { share })}
     ${state && html`<a href=${linkTo({ state: undefined })} @click=${follow}>${text('found.everywhere')}</a>`}
-    ${unread && count('search.unread', unread)}
+    ${unread && count(page.session.isViewer() ? 'search.unread' : 'search.unread.login', unread)}
     ${isComplete ? nothing : [text('found.no-keys'), ' ', button(text('login.submit'), () => page.askLogin(), 'link')]}`;
   }
 

@@ -6,7 +6,7 @@ import { openDialog } from '../view/dialog.js';
 import { openForm } from '../view/forms.js';
 import { messageLink } from '../view/hash-link.js';
 import { foreignText, icon } from '../view/html.js';
-import { post, whyItFailed } from '../view/request.js';
+import { post, whyNotChanged } from '../view/request.js';
 import { schedulerText } from './standing.js';
 
 /** @import { Desk, Details } from '../dead-letters/components.js' */
@@ -35,7 +35,7 @@ export async function sendChange(page, path, success) {
 export function directButton(page, label, of, send) {
   const run = () =>
     void send().catch((/** @type {unknown} */ error) => {
-      const view = () => html`<p>${whyItFailed(error, page.text)}</p>`;
+      const view = () => html`<p>${whyNotChanged(error, page.text)}</p>`;
       openDialog(page, { title: label, className: 'is-narrow', view });
     });
   return operatorButton(page, 'run', run, { className: 'is-small', of, label, isDirect: true });

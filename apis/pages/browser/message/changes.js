@@ -14,19 +14,21 @@ const DIFF_LOOKS = { same: ['\u00a0', 'unknown'], removed: ['−', 'dead'], adde
 const LONGEST_DIFF = 300_000;
 const EVENT_SYMBOLS = { redriven: 'retrying', edited: 'edit', discarded: 'trash', restored: 'undo', updated: 'edit' };
 
-/** Lists what operators and the source have done to a dead letter. @param {Desk} page @param {LetterEvent[]} [events] */
-export const changes = (page, events = []) =>
+/** Lists what operators and the source have done to a dead letter. @param {Desk} page @param {LetterEvent[]} [events] @param {boolean} [isForeign] */
+export const changes = (page, events = [], isForeign = false) =>
   events.length === 0
     ? nothing
     : html`<h3>${page.text.text('letter.history')}</h3>
         <ol>
-          ${events.map((event) => historyEntry(page, event))}
+          ${events.map((event) => historyEntry(page, event, isForeign))}
         </ol>`;
 
-/** @param {Desk} page @param {LetterEvent} event */
-function historyEntry(page, { action, actor, at, comment, to, before, ...event }) {
+/** @param {Desk} page @param {LetterEvent} event @param {boolean} isForeign */
+function historyEntry(page, { action, actor, at, comment, to, before, ...event }, isForeign) {
   const { text, known } = page.text;
-  const said = text('event.before', { reason: known(`reason.${before.reason}`, before.reason) });
+  // All letters of other programs have the same reason, even those that had no attempts to exhaust.
+  const reason = isForeign ? text('send.died') : known(`reason.${before.reason}`, before.reason);
+  const said = text('event.before', { reason });
   return html`
     <li class="attempt" data-outcome="unknown">
       ${icon(EVENT_SYMBOLS[action])}

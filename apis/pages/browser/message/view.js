@@ -6,6 +6,7 @@ import { progress, STATE_LOOKS, stateName } from '../view/states.js';
 import { actions, behindButton, releaseButton } from './actions.js';
 import { changes } from './changes.js';
 import { contents, dataAndResult } from './contents.js';
+import { discardNote } from './discarded.js';
 import { deathsAndSends, foreignFacts, outsideLinks, ownReasons } from '../desk/letter.js';
 import { queuePositionNote } from './standing.js';
 import { endedBecause, factList, hint, messageTitle, relatives, shownOutcome, stackOf, timeline } from './timeline.js';
@@ -26,15 +27,15 @@ export function messageView(page, message) {
   const attempts = hasAttempts ? timeline(page, message) : html`<p class="quiet">${text('letter.no-attempt')}</p>`;
   return html`
     ${stateOf(page, message)} ${messageTitle(page.text, message.title ?? (isLetter ? null : message.kind))}
-    ${errorOf(page, message)} ${letter && ownReasons(page, letter)} ${waitNote(page, message)}
-    ${positionOf(page, message)} ${actions(page, message)} ${waitLinks(page, message)}
+    ${whoDiscarded(page, message)} ${errorOf(page, message)} ${letter && ownReasons(page, letter)}
+    ${waitNote(page, message)} ${positionOf(page, message)} ${actions(page, message)} ${waitLinks(page, message)}
     ${letter && outsideLinks(page, letter)} ${dataAndResult(page, message)}
     <h3>${text('message.timeline')}</h3>
     ${history === 'complete' ? nothing : hint(text(`message.history.${history}`))}
     ${letter?.sends_back ? deathsAndSends(page, message, letter) : attempts}
     ${stackOf(page.text, message.stack ?? letter?.error_stack)} ${relatives(page, message)}
-    ${changes(page, letter?.history)} ${letter?.sends_back ? foreignFacts(page, letter) : factsOf(page, message)}
-    ${letter && contents(page, letter)}
+    ${changes(page, letter?.history, letter?.sends_back)}
+    ${letter?.sends_back ? foreignFacts(page, letter) : factsOf(page, message)} ${letter && contents(page, letter)}
   `;
 }
 
@@ -56,6 +57,15 @@ function stateOf(page, message) {
     ${icon(symbol)}<strong>${said}</strong>
     ${why && html`<span class="message-reason">· ${page.text.reason({ reason: why, death: letter?.death })}</span>`}
     ${progress(page, job?.progress)}
+  </p>`;
+}
+
+/** @param {Desk} page @param {Details} message */
+function whoDiscarded(page, { state, letter }) {
+  const last = letter?.history.findLast(({ action }) => action !== 'updated');
+  if (state !== 'discarded' || last?.action !== 'discarded') return nothing;
+  return html`<p class="well firm" id="letter-discarded">
+    ${discardNote(page, { actor: last.actor, reason: last.comment })}
   </p>`;
 }
 

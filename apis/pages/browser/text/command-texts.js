@@ -38,6 +38,10 @@ export const commandTexts = {
     'Redriven messages are published again, starting at attempt 1.',
     'Mensagens reenviadas são publicadas de novo, a partir da tentativa 1.',
   ],
+  'redrive.lead.letters': [
+    'A redrive sends each letter back to its queue, once.',
+    'O reenvio devolve cada mensagem à sua fila, uma vez.',
+  ],
   'redrive.would': ['will be redriven.', '{será reenviada|serão reenviadas}.'],
   'redrive.submit': ['Redrive {n}', 'Reenviar {n}'],
   'redrive.candidates': ['Possible queues:', 'Filas possíveis:'],
@@ -110,8 +114,8 @@ export const commandTexts = {
   'edit.submit': ['Save and redrive', 'Salvar e reenviar'],
   'edit.fault': ['The message must be a JSON object.', 'A mensagem precisa ser um objeto JSON.'],
   'edit.conflict': [
-    'Not sent: someone else changed this dead letter while you were editing it.',
-    'Não enviada: outra pessoa alterou esta mensagem morta enquanto você a editava.',
+    'Not sent: this dead letter changed while you were editing it.',
+    'Não enviada: esta mensagem morta mudou enquanto você a editava.',
   ],
   'edit.conflict.again': ['Check its current state and keep my text', 'Ver o estado atual e manter meu texto'],
   'edit.conflict.by': ['Last change: {what}, by {actor}.', 'Última mudança: {what}, por {actor}.'],

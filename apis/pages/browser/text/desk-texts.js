@@ -1,12 +1,8 @@
-import { balanceTexts } from './balance-texts.js';
-import { operationTexts } from './operation-texts.js';
 import { texts } from './texts.js';
 
 /** UI strings that the desk needs at startup. @satisfies {import('./texts.js').Texts} */
 export const deskTexts = {
   ...texts,
-  ...balanceTexts,
-  ...operationTexts,
 
   'desk.title': ['Dead-letter desk', 'Mensagens mortas'],
   'desk.description': [
@@ -16,8 +12,8 @@ export const deskTexts = {
   'connection.outage': ['RabbitMQ is down', 'RabbitMQ fora do ar'],
   'command-failed': ['Nothing was changed: {why}', 'Nada foi alterado: {why}'],
   'command-unknown': [
-    'The server did not respond, so your request may or may not have gone through. Check Operations before you try again.',
-    'O servidor não respondeu, então sua solicitação pode ou não ter sido executada. Confira em Operações antes de tentar de novo.',
+    '{why} Your request may or may not have gone through. Repeat it to find out. It will not be carried out twice.',
+    '{why} Sua solicitação pode ou não ter sido executada. Repita-a para saber. Ela não será executada duas vezes.',
   ],
 
   'error.code.ROLE_REFUSED': ['Only an operator can do this.', 'Só um operador pode fazer isso.'],
@@ -138,6 +134,13 @@ export const deskTexts = {
   'scope.every': ['All dead letters', 'Todas as mensagens mortas'],
   'scope.selected': ['{n} selected', '{n} {selecionada|selecionadas}'],
 
+  'operation.pause': ['Pause', 'Pausar'],
+  'operation.resume': ['Resume', 'Continuar'],
+  'operation.cancel': ['Cancel', 'Cancelar'],
+  'operation.cancel.keep': ['Keep it', 'Manter'],
+  'operation.to': ['To queue {queue}', 'Para a fila {queue}'],
+  'discarded.by': ['Discarded by {actor}', 'Descartada por {actor}'],
+
   'audit.title': ['Audit log', 'Auditoria'],
   'audit.lead': [
     'Who did what at the desk, including refused requests.',
@@ -149,5 +152,6 @@ export const deskTexts = {
  * All of the desk's UI strings, including those of lazy-loaded dialogs.
  * @typedef {typeof deskTexts & typeof import('./letter-texts.js').letterTexts & typeof import('./command-texts.js').commandTexts &
  *   typeof import('./audit-texts.js').auditTexts & typeof import('./correction-texts.js').correctionTexts &
- *   typeof import('./list-texts.js').listTexts} DeskTexts
+ *   typeof import('./list-texts.js').listTexts &
+ *   typeof import('./balance-texts.js').balanceTexts & typeof import('./operation-texts.js').operationTexts} DeskTexts
  */

@@ -1,6 +1,6 @@
 // Adapts the pages' words to a project that has no attached tables, no sources, no broker, or only the dead letters of other programs.
 
-/** @typedef {'broker' | 'jobs' | 'sources' | 'tables'} Feature */
+/** @typedef {'broker' | 'jobs' | 'letters' | 'sources' | 'tables'} Feature */
 /** @import { Texts } from './texts.js' */
 
 /** The features that the project does not have. The server lists them in the page's markup. */
@@ -19,15 +19,12 @@ export const WITHOUT = {
     'jobs.state.stored': ['Sent back', 'Reenviadas'],
     'balance.stored': ['Sent back', 'Reenviadas'],
     'message.state.stored': ['Sent back, and not seen again', 'Reenviada, e não vista de novo'],
-    'redrive.lead': [
-      'A redrive sends each letter back to its queue, once.',
-      'O reenvio devolve cada mensagem à sua fila, uma vez.',
-    ],
     'letters.unknown': [
       'There is no dead letter with this ID. It may have been sent back, or be waiting for a retry.',
       'Não há mensagem morta com este ID. Ela pode ter sido reenviada ou estar aguardando nova tentativa.',
     ],
   },
+  letters: {},
   tables: {
     'overview.title': ['Kinds', 'Tipos'],
     'overview.filter': ['Filter by kind', 'Filtrar por tipo'],
@@ -63,7 +60,7 @@ export const WITHOUT = {
 };
 
 /**
- * Without a broker, a message is a job, and one that is stored has succeeded. Texts that use these words in another sense, such as
+ * Without a broker and without the letters of other programs, a message is a job, and one that is stored has succeeded. Texts that use these words in another sense, such as
  * "error message" and "is stored twice", keep them.
  * @type {Record<0 | 1, [RegExp, string][]>}
  */
@@ -89,7 +86,7 @@ const JOB_WORDS = {
  */
 export function reword(key, usual, language, lacking) {
   const own = lacking.map((feature) => WITHOUT[feature][key]?.[language]).find(Boolean) ?? usual;
-  if (!lacking.includes('broker')) return own;
+  if (!lacking.includes('broker') || !lacking.includes('letters')) return own;
   const capitalized = (/** @type {string} */ word) => word.charAt(0).toUpperCase() + word.slice(1);
   return JOB_WORDS[language].reduce(
     (said, [pattern, word]) => said.replace(pattern, (found) => (/^[A-Z]/.test(found) ? capitalized(word) : word)),

@@ -186,6 +186,10 @@ export const texts = {
   'kind.consumer_crashed': ['Consumer crashed', 'Falha do consumidor'],
 
   'error.network': ['The server is not responding.', 'O servidor não responde.'],
+  'error.unknown': [
+    '{why} Your request may or may not have gone through. Check before you repeat it.',
+    '{why} Sua solicitação pode ou não ter sido executada. Confira antes de repeti-la.',
+  ],
   'error.status': ['The server responded with status {status}.', 'O servidor respondeu com o status {status}.'],
   'error.code.ENDPUT_UNAVAILABLE': [
     'The destination database is unavailable. Try again later.',
@@ -234,8 +238,12 @@ export const texts = {
     'Verifique sua conexão e tente de novo, ou recarregue a página.',
   ],
   'search.unread': [
-    'We could not look into {n} {letter|letters}. Bodies need a login, and some are hidden, too large or not JSON.',
-    'Não pudemos examinar {n} {mensagem|mensagens}. Os corpos exigem login, e alguns são ocultos, grandes demais ou não são JSON.',
+    'We could not look into {n} {letter|letters}. Some bodies are hidden, too large or not JSON.',
+    'Não pudemos examinar {n} {mensagem|mensagens}. Alguns corpos são ocultos, grandes demais ou não são JSON.',
+  ],
+  'search.unread.login': [
+    'We could not look into {n} {letter|letters}. Bodies need a login.',
+    'Não pudemos examinar {n} {mensagem|mensagens}. Os corpos exigem login.',
   ],
   'login.submit': ['Log in', 'Entrar'],
   'login.outside': [

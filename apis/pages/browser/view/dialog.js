@@ -42,10 +42,12 @@ export function openDialog(page, { title, id = '', className = '', view, foot, f
     if (event.target === dialog && !foot) close();
   });
   dialog.addEventListener('close', () => {
-    // If the browser could not restore the focus (it is nowhere, or still in the closed dialog), move it to the topmost open dialog.
+    // If the browser could not restore the focus (it is nowhere, or still in the closed dialog), move it to the topmost open dialog,
+    // or else to the content of the page.
     const focused = document.activeElement;
     const isLost = focused === null || focused === document.body || dialog.contains(focused);
-    if (isLost) [...document.querySelectorAll('dialog[open]')].at(-1)?.querySelector('h2')?.focus();
+    const below = [...document.querySelectorAll('dialog[open]')].at(-1)?.querySelector('h2');
+    if (isLost) (below ?? document.getElementById('main'))?.focus({ preventScroll: true });
     page.drawings.delete(show);
     dialog.remove();
     onClose?.();

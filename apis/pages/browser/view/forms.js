@@ -2,7 +2,7 @@ import { html } from 'lit-html';
 import { ref } from 'lit-html/directives/ref.js';
 import { openDialog } from './dialog.js';
 import { button } from './html.js';
-import { whyItFailed } from './request.js';
+import { whyNotChanged } from './request.js';
 
 /** @import { DialogOptions } from './dialog.js' */
 /** @import { Page } from './page.js' */
@@ -69,7 +69,7 @@ export function openForm(
     ...how,
     view: () =>
       html`${view(faults)}
-        <div class="entry well fault small firm" data-tone="bad" role="alert">${failure}</div>`,
+        <div class="entry well fault small firm" data-tone="bad" role="alert" tabindex="-1">${failure}</div>`,
     foot: () => html`${cancel && button(cancel, () => close())} ${submit(isSending)}`,
   });
   const form = /** @type {HTMLFormElement} */ (dialog.querySelector('form'));
@@ -91,12 +91,19 @@ export function openForm(
         await send(values);
         close();
       } catch (error) {
-        ({ failure = '', faults = {} } = explain?.(error) ?? { failure: whyItFailed(error, page.text) });
+        ({ failure = '', faults = {} } = explain?.(error) ?? { failure: whyNotChanged(error, page.text) });
       }
       isSending = false;
     }
+    showErrors();
+  }
+
+  /** Moves the focus to the failure, or else to the first invalid field. Either can be far from the submit button. */
+  function showErrors() {
     draw();
-    /** @type {HTMLElement | null} */ (form.querySelector('[aria-invalid]'))?.focus();
+    const first = form.querySelector(failure ? '[role=alert]' : '[aria-invalid]');
+    /** @type {HTMLElement | null} */ (first)?.focus();
+    first?.closest('.field')?.querySelector('.fault')?.scrollIntoView({ block: 'nearest' });
   }
 
   form.addEventListener('submit', (event) => {
@@ -125,7 +132,7 @@ export function openForm(
     /** Replaces the failure message. @param {unknown} said */
     say(said) {
       failure = said;
-      draw();
+      showErrors();
     },
   };
 }

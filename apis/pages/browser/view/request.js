@@ -12,6 +12,9 @@ export class RequestFailed extends Error {
     this.status = status;
     this.code = code;
   }
+
+  /** True if the request was a POST, and we cannot tell whether the server has carried it out. */
+  mayHaveActed = false;
 }
 
 /** Whether the error is retryable. @param {unknown} error */
@@ -55,8 +58,22 @@ export function saveBlob(content, name) {
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
 
+/** Our server may send these errors after a commit, as when the database does not confirm it. @type {Set<string | undefined>} */
+const UNSURE = new Set([undefined, 'ENDPUT_UNAVAILABLE', 'UNEXPECTED']);
+
+/** A proxy answers with its own errors, which have no code. @param {Options} options @param {RequestFailed} error */
+function failed({ method }, error) {
+  const { status = 500, code } = error;
+  error.mayHaveActed = method === 'POST' && (status >= 500 || status === 408) && UNSURE.has(code);
+  return error;
+}
+
 /** @param {string} address @param {Options} options @returns {Promise<unknown>} */
-const answerOf = async (address, options) => (await answerTo(address, options)).json().catch(() => undefined);
+async function answerOf(address, options) {
+  const answer = await answerTo(address, options);
+  if (answer.status === 204) return undefined;
+  return answer.json().catch(() => Promise.reject(failed(options, new RequestFailed(undefined, undefined))));
+}
 
 /** Sends an API request. The URL is made relative, because the pages may be served under a prefix. @param {string} address @param {Options} options */
 async function answerTo(address, options) {
@@ -65,8 +82,8 @@ async function answerTo(address, options) {
   const answer = await fetch(`.${address}`, { ...options, headers }).catch(() => undefined);
   if (answer?.ok) return answer;
   const body = /** @type {unknown} */ (await answer?.json().catch(() => undefined));
-  const { message, code } = /** @type {{ message?: string, code?: string }} */ (body ?? {});
-  throw new RequestFailed(answer?.status, message, code);
+  const { message, code } = /** @type {{ message?: string, code?: unknown }} */ (body ?? {});
+  throw failed(options, new RequestFailed(answer?.status, message, typeof code === 'string' ? code : undefined));
 }
 
 /**
@@ -79,4 +96,13 @@ export function whyItFailed(error, { text, known }) {
   const { status, code, message } = error;
   const otherwise = text('error.status', { status });
   return known(`error.code.${code}`, (status < 500 && message) || otherwise);
+}
+
+/**
+ * Like `whyItFailed`, for a request that changes something. `ifUnchanged` words the message, and is only used if we know that it has failed.
+ * @param {unknown} error @param {Parameters<typeof whyItFailed>[1]} texts @param {(why: string) => string} [ifUnchanged]
+ */
+export function whyNotChanged(error, texts, ifUnchanged = (why) => why) {
+  const why = whyItFailed(error, texts);
+  return error instanceof RequestFailed && error.mayHaveActed ? texts.text('error.unknown', { why }) : ifUnchanged(why);
 }

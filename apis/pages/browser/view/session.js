@@ -2,7 +2,7 @@ import { html, nothing } from 'lit-html';
 import { onDemand } from './dialog.js';
 import { button, byId, draw, foreignText, icon } from './html.js';
 import { recall, remember, storageKey } from './remembered.js';
-import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
+import { ask, DESK_TOKEN, needsLogin, post, whyNotChanged } from './request.js';
 
 /** @import { Page } from './page.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/access/routes.ts').Session>} Session */
@@ -17,6 +17,8 @@ const hasLoginLink = () => document.body.dataset.login === 'link';
 
 /** The key in the local storage for the address that has asked for a login. The login link leads back to it. */
 const WANTED = 'wanted-page';
+/** A logout changes this key, so that the other tabs can tell it from an expired session, whose input they keep. */
+const LOGGED_OUT = 'logged-out';
 
 /**
  * Moves the token of a login link from the address bar to the local storage, and loads the page that was wanted. Returns true if it
@@ -104,6 +106,8 @@ function createSession({ clock, everySecond }, onAnonymous) {
   });
   // Another tab logged in or out.
   window.addEventListener('storage', ({ key }) => {
+    // Reloading clears what only that user could see.
+    if (key === storageKey(LOGGED_OUT) && (isPrivate() || (current && current.role !== 'customer'))) location.reload();
     if (key !== storageKey(DESK_TOKEN)) return;
     void look().then(
       () => current && /** @type {HTMLDialogElement | null} */ (document.getElementById('login-dialog'))?.close(),
@@ -147,6 +151,7 @@ function createSession({ clock, everySecond }, onAnonymous) {
         // The session has ended already, or was never stored and ends by itself. Drop its token anyway.
         if (!needsLogin(error)) throw error;
       });
+      remember(LOGGED_OUT, String(Math.random()));
       set(undefined, 'out');
       // Reload to clear private data from the page.
       if (isPrivate()) location.reload();
@@ -213,12 +218,12 @@ export function withSession(page, login) {
      * Runs an action, and shows an error notice if it fails. The notice replaces any earlier one with the same subject.
      * @param {string} subject @param {() => Promise<unknown>} work @param {(why: string) => string} [explain]
      */
-    attempt: async (subject, work, explain = (why) => why) => {
+    attempt: async (subject, work, explain) => {
       try {
         await work();
         page.notices.hide(subject);
       } catch (error) {
-        const said = explain(whyItFailed(error, page.text));
+        const said = whyNotChanged(error, page.text, explain);
         page.notices.show(subject, { tone: 'bad', text: said, canDismiss: true });
       }
     },
@@ -268,6 +273,6 @@ export function startDrawing({ text: { text, known }, notices, session, announce
 
   drawings.add(() => {
     draw(byId('who'), who());
-    if (main) draw(byId('main'), main());
+    if (main) draw(byId('main'), main(), byId('main'));
   });
 }

@@ -52,10 +52,6 @@ export const replacedTexts = {
     'Something went wrong. The storefront’s log has the details.',
     'Algo deu errado. O log da vitrine tem os detalhes.',
   ],
-  'command-unknown': [
-    'The storefront did not respond, so your request may or may not have gone through. Check Operations before you try again.',
-    'A vitrine não respondeu, então seu pedido pode ou não ter sido executado. Confira em Operações antes de tentar de novo.',
-  ],
   'error.code.ORDER_OF_ANOTHER_ROW': [
     'An edit cannot turn a message into that of another row. Restore the original values of origin and order.id.',
     'Uma edição não pode transformar a mensagem na de outra linha. Restaure os valores originais de origin e order.id.',
