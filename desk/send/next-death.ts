@@ -1,5 +1,5 @@
-// Finds the dead-letter queue in which a letter would die again. If it is sent to another queue than its own, that is often not the one
-// from which we have read it. A kind recognizes its letters in all the queues that it reads.
+// Finds the dead-letter queue in which a letter would die again. A letter that goes to a different queue often gets a different
+// dead-letter queue, too. A kind recognizes its letters in all the queues that it reads.
 import { claimsIn, isOfDesk } from '../../rabbitmq/claims.ts';
 import type { BrokerSettings } from '../../rabbitmq/declare.ts';
 import type { ReadQueue } from '../../rabbitmq/foreign/queue.ts';
@@ -46,7 +46,7 @@ export function nextDeadLetterQueue(letter: StoredLetter, sending: Sending, surv
   const errorQueue = errorQueueFor(messageOfLetter(letter), diedIn, name);
   if (errorQueue !== undefined && readers.isOwn(errorQueue, survey)) return errorQueue;
 
-  // A service that has parked the letter will park it in the same place, whatever the dead-letter exchange of its queue is.
+  // A service that has parked the letter will park it in the same place, even if its queue has a dead-letter exchange.
   const returnsToParker = death === undefined && !isRedirected && (diedIn ?? name) === name;
   const queue = survey.queues.get(name);
   if (returnsToParker || !queue) return usual;
