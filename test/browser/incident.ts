@@ -18,6 +18,7 @@ const paymentOf = (n: number) => ({
     amount: 10 + ((n * 37) % 90),
   },
 });
+export const uuidOf = (n: number) => `c0ffee00-0000-4000-8000-${String(n).padStart(12, '0')}`;
 const PAYMENTS = Array.from({ length: 600 }, (_, n) => paymentOf(n));
 
 const isFaulty = ({ key, tenant, body }: ReturnType<typeof paymentOf>) =>
@@ -68,7 +69,12 @@ export async function startIncident() {
     else channel.ack(delivery);
   });
   for (const { n, key, tenant, body } of PAYMENTS) {
-    const properties = { messageId: `pay-${n}`, contentType: 'application/json', headers: { tenant } };
+    const properties = {
+      messageId: `pay-${n}`,
+      contentType: 'application/json',
+      correlationId: uuidOf(n),
+      headers: { tenant },
+    };
     channel.publish('payments', key, Buffer.from(JSON.stringify(body)), properties);
   }
 

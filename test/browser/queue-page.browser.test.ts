@@ -7,7 +7,7 @@ import { OPERATOR } from '../harness/secret.ts';
 import { expectAccessible, expectNothingCutOff, expectNoTextOverAnother, pollNow } from './browser.ts';
 import { asOperator, rows } from './desk/parts-of-the-desk.ts';
 import { describeInChromium } from './in-chromium.ts';
-import { type Incident, startIncident } from './incident.ts';
+import { type Incident, startIncident, uuidOf } from './incident.ts';
 
 /** Set this to the path of a PNG file to save the README's screenshot. */
 const { SCREENSHOT } = process.env;
@@ -119,6 +119,31 @@ describeInChromium('the page of a queue', (chromium) => {
   });
 
   describe('its filter', () => {
+    test("a search for a service's own UUID finds its letter", async () => {
+      const { page } = await visit('queue=billing');
+      const [n = NaN] = desk.dead;
+      await page.locator('#letter-search').fill(uuidOf(n));
+      await untilRows(page, 1);
+      await rows(page).getByText(`pay-${n}`).waitFor();
+    });
+
+    test.each(['billing CHF', 'currency CHF', '"currency":"CHF"'])('a search for %s finds the group', async (words) => {
+      const { page } = await visit('queue=billing');
+      await page.locator('#letter-search').fill(words);
+      await page.getByRole('button', { name: `Dead ${desk.swiss.length}` }).waitFor();
+      await untilRows(page, desk.swiss.length);
+    });
+
+    test.each(['body.currency==CHF', 'body.currency="CHF"'])(
+      'the condition %s selects the group',
+      async (condition) => {
+        const { page } = await visit('queue=billing');
+        await addCondition(page, condition);
+        await page.getByRole('button', { name: `Dead ${desk.swiss.length}` }).waitFor();
+        await untilRows(page, desk.swiss.length);
+      },
+    );
+
     test('a mistyped condition shows the mistake, and no rows or buttons of the previous filter', async () => {
       const { page } = await visit('queue=mail');
       await page.locator('#groups .group').first().waitFor();

@@ -56,7 +56,7 @@ describeDesk((desk) => {
     await search.fill(last?.message_id ?? '');
     await eventually(async () => expect(await rows(page).count()).toBe(1));
     await search.fill(ID);
-    await page.getByText('There is no dead letter with this message id.').waitFor();
+    await page.getByText('No dead letters match these filters.').waitFor();
     await search.press('Escape');
     await eventually(async () => expect(await rows(page).count()).toBe(50));
     // A redriven message is no longer listed, but it can be found by its ID.

@@ -4,7 +4,7 @@ import { has } from '../text/project.js';
 import { isMessageId, openedMessage } from '../view/hash-link.js';
 import { button, icon, withValue } from '../view/html.js';
 import { PAUSE } from '../view/list.js';
-import { parametersOf } from '../view/request.js';
+import { ask, parametersOf } from '../view/request.js';
 
 /** @import { LetterFilter } from '../../../web/dead-letters/filter.ts' */
 /** @import { Query } from '../view/request.js' */
@@ -92,6 +92,13 @@ function localOf(iso) {
   return new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 }
 
+/** Whether this is our ID of a letter. Any other UUID may be a service's own ID, which only a search finds. @param {string} id */
+async function isLetter(id) {
+  // If this request fails, the search will fail too, and say why.
+  const found = await ask('/v0/dead-letters', { message_id: id }).catch(() => ({ dead_letters: [] }));
+  return /** @type {{ dead_letters: unknown[] }} */ (found).dead_letters.length > 0;
+}
+
 /** The filter form. The filter and the order are part of the URL, so that a user can share them and go back. @param {Desk} page @param {() => void} onChange */
 export function createFilter(page, onChange) {
   const { formats } = page;
@@ -142,14 +149,17 @@ export function createFilter(page, onChange) {
     words = typed;
     page.draw();
     clearTimeout(timer);
-    timer = window.setTimeout(() => {
-      const said = words.trim();
-      const isId = isMessageId(said);
-      change(
-        { message_id: isId ? said.toLowerCase() : undefined, q: isId ? undefined : said },
-        said !== '' && searched() !== '',
-      );
-    }, pause);
+    timer = window.setTimeout(() => void searchFor(words.trim()), pause);
+  }
+
+  /** @param {string} said */
+  async function searchFor(said) {
+    const isId = isMessageId(said) && (await isLetter(said));
+    if (said !== words.trim()) return;
+    change(
+      { message_id: isId ? said.toLowerCase() : undefined, q: isId ? undefined : said },
+      said !== '' && searched() !== '',
+    );
   }
 
   /** @param {KeyboardEvent & { target: HTMLInputElement }} event */

@@ -1,6 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { onDemand } from '../view/dialog.js';
+import { isMessageId } from '../view/hash-link.js';
 import { bones, button, foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
 import { discardNote } from '../message/discarded.js';
 import { createList, MAX } from '../view/list.js';
@@ -240,7 +241,9 @@ export function createLetters(page, filter, sum) {
     },
     tryAgain: list.tryAgain,
     view() {
-      const { message_id: one, queue } = filter.current();
+      const { message_id: id, q = '', queue } = filter.current();
+      // The ID of a message that is no longer dead finds no letter, but it still has a timeline.
+      const one = id ?? (isMessageId(q) ? q.toLowerCase() : undefined);
       // The page of a queue saves room by keeping the filter inside this panel, with its tabs in place of the title.
       const isOfQueue = queue !== undefined;
       const reason = whyNot(page);
