@@ -60,10 +60,17 @@ async function timePage(browser: Browser, desk: Desk, path: string): Promise<num
   const [asked, open, refused] = [new Set<string>(), new Set<Request>(), [] as string[]];
   const began = performance.now();
   let ended = began;
-  const end = (request: Request) => open.delete(request) && (ended = performance.now());
-  page.on('request', (request) => asked.has(request.url()) || (asked.add(request.url()) && open.add(request)));
+  const end = (request: Request) => {
+    if (open.delete(request)) ended = performance.now();
+  };
+  page.on('request', (request) => {
+    if (!asked.has(request.url())) open.add(request);
+    asked.add(request.url());
+  });
   page.on('requestfinished', end).on('requestfailed', end);
-  page.on('response', (response) => response.status() >= 400 && refused.push(response.url()));
+  page.on('response', (response) => {
+    if (response.status() >= 400) refused.push(response.url());
+  });
   await page.goto(desk.url + path);
   while (open.size > 0 || performance.now() - ended < QUIET) await sleep(50);
   const text = await page.locator('body').innerText();
