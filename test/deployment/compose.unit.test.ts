@@ -530,7 +530,9 @@ describe('the file for a cluster', () => {
   });
 
   test('changes nothing else', () => {
-    expect(Object.keys(cluster.services).sort()).toEqual([...NODES, 'teams-desk', ...settingsOf.keys(), 'prometheus'].sort());
+    expect(Object.keys(cluster.services).sort()).toEqual(
+      [...NODES, 'teams-desk', ...settingsOf.keys(), 'prometheus'].sort(),
+    );
     expect(cluster.services.prometheus).toEqual({ build: { target: 'prometheus-cluster' } });
     // Replaces the file that lists a single node.
     expect(monitoringDockerfile).toMatch(
