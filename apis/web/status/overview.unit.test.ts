@@ -43,7 +43,7 @@ test('an outage is one problem, however many queues and processes notice it', ()
   expect(overviewWith(changes).problems).toMatchObject([{ code: 'broker_unavailable' }]);
 });
 
-test('a queue on another broker is not an outage of ours', () => {
+test('an unreachable queue on another broker does not count as an outage', () => {
   const queues = [{ name: 'billing.dlq', state: 'unreachable', backlog: null } as const];
   expect(overviewWith({ balance: balanceWith({ queues }) }).problems).toMatchObject([{ code: 'queue_unavailable' }]);
 });
