@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { problemNote } from '../../apis/pages/browser/view/problem.js';
+import { problemNote } from '../../apis/pages/browser/live/overview-row.js';
 import { createFormats, createText } from '../../apis/pages/browser/text/language.js';
 import { overviewTexts } from '../../apis/pages/browser/text/overview-texts.js';
 import {

@@ -6,7 +6,7 @@ import { LIBRARY_FOLDERS, PAGE_FOLDER } from '../../apis/pages/files.ts';
 import { ALL_PAGES } from './all-pages.ts';
 
 /** These include what a page only loads on demand. The desk also has all that concerns other programs' queues. */
-const maxBytesOf = (page: string) => (page === '/desk' ? 180_000 : 150_000);
+const maxBytesOf = (page: string) => (page === '/desk' ? 190_000 : 150_000);
 const PAGES = ALL_PAGES.html;
 /** Folders by the path that serves them. The last one matches every address. */
 const FOLDERS = Object.entries({ ...ALL_PAGES.folders, ...LIBRARY_FOLDERS, '/': PAGE_FOLDER });

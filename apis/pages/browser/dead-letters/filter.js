@@ -95,7 +95,9 @@ function localOf(iso) {
 /** Whether this is our ID of a letter. Any other UUID may be a service's own ID, which only a search finds. @param {string} id */
 async function isLetter(id) {
   // If this request fails, the search will fail too, and say why.
-  const found = await ask('/v0/dead-letters', { message_id: id }).catch(() => ({ dead_letters: [] }));
+  const found = await ask('/v0/dead-letters', { message_id: id }, AbortSignal.timeout(30_000)).catch(() => ({
+    dead_letters: [],
+  }));
   return /** @type {{ dead_letters: unknown[] }} */ (found).dead_letters.length > 0;
 }
 

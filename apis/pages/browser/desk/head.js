@@ -2,11 +2,11 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { EVERY, whyStale } from '../dead-letters/components.js';
+import { problemNote } from '../live/overview-row.js';
 import { queueTexts } from '../text/queue-texts.js';
 import { messageLink } from '../view/hash-link.js';
 import { foreignText, icon, panel } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
-import { problemNote } from '../view/problem.js';
 import { ask } from '../view/request.js';
 import { createDeathChart } from './deaths.js';
 import { deathsOf, FIGURES, figuresOf, hazardText, lookOf, ownersOf, UNKNOWN, unreadNotes } from './figures.js';
@@ -25,9 +25,10 @@ const SHOWN_OTHERWISE = ['broker_unavailable', 'fate_unknown', 'retries_paused',
 /** @param {Desk} desk @param {() => string | undefined} chosen the name of the queue */
 export function createQueueHead(desk, chosen) {
   desk.addTexts(queueTexts);
-  const page = /** @type {Desk & import('./figures.js').QueuePage & import('../view/problem.js').ProblemPage} */ (
-    /** @type {unknown} */ (desk)
-  );
+  const page =
+    /** @type {Desk & import('./figures.js').QueuePage & Pick<import('../live/state.js').LivePage, 'text'>} */ (
+      /** @type {unknown} */ (desk)
+    );
   const { text, count } = page.text;
   /** @type {QueueDetails | undefined} */
   let details;

@@ -1,7 +1,7 @@
 // Asks the server what is wrong with the chosen queue, or with the whole desk.
 import { html, nothing } from 'lit-html';
 import { EVERY } from '../dead-letters/components.js';
-import { problemTexts } from '../text/problem-texts.js';
+import { overviewTexts } from '../text/overview-texts.js';
 import { queueTexts } from '../text/queue-texts.js';
 import { icon } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
@@ -18,7 +18,7 @@ export const warning = (tone, content, id) =>
 
 /** @param {import('../dead-letters/components.js').Desk} desk @param {() => string | undefined} chosen the name of the queue */
 export function createHealth(desk, chosen) {
-  desk.addTexts({ ...queueTexts, ...problemTexts });
+  desk.addTexts({ ...queueTexts, ...overviewTexts });
   const { text } = /** @type {import('./figures.js').QueuePage} */ (/** @type {unknown} */ (desk)).text;
   /** @type {Overview | undefined} */
   let overview;

@@ -2,7 +2,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { pollWithNotice } from '../dead-letters/main-poll.js';
-import { LOOKS, verdictBanner } from '../live/overview-row.js';
+import { LOOKS, problemNote, verdictBanner } from '../live/overview-row.js';
 import { followMessageLinks } from '../message/links.js';
 import { deskTexts } from '../text/desk-texts.js';
 import { liveTexts } from '../text/live-texts.js';
@@ -10,7 +10,6 @@ import { queueTexts } from '../text/queue-texts.js';
 import { queueLink } from '../view/hash-link.js';
 import { foreignText, icon, panel, stateOf, wideButton, withValue } from '../view/html.js';
 import { startPage } from '../view/page.js';
-import { problemNote } from '../view/problem.js';
 import { ask } from '../view/request.js';
 import { createSearchBox } from '../view/search-box.js';
 import { startDrawing, withSession } from '../view/session.js';

@@ -2,7 +2,6 @@ import { html, nothing } from 'lit-html';
 import { join } from 'lit-html/directives/join.js';
 import { kindLink } from '../view/hash-link.js';
 import { button, foreignText, icon } from '../view/html.js';
-import { problemNote } from '../view/problem.js';
 import { post } from '../view/request.js';
 import { shownCount } from '../view/states.js';
 
@@ -34,6 +33,22 @@ export const verdictBanner = (verdict, title, details) =>
 
 /** @param {Record<string, string>} filter */
 const lettersAt = (filter) => `desk?${new URLSearchParams(filter)}#groups`;
+
+/** Renders a localized description of a problem. @param {Pick<LivePage, 'text' | 'formats'>} page @param {Problem} problem @param {string} now @param {string} [kind] */
+export function problemNote({ text: { count, known }, formats }, problem, now, kind) {
+  const { code, name = '', detail = '', since, section } = problem;
+  const n = problem.count ?? 0;
+  const age = formats
+    .duration(since ? Math.max(1000, Date.parse(now) - Date.parse(since)) : n * 1000)
+    .replace(/\.$/, '');
+  const template = known(`problem.${code}`, '');
+  // A problem that has no translation is shown in the server's words.
+  const said = foreignText(template ? count(`problem.${code}`, n, { name, detail, age }) : problem.text);
+  const addsDetail = detail && template && !template.includes('{detail}');
+  const reason = addsDetail ? html`<span lang="en">${foreignText(detail)}</span>` : nothing;
+  const place = section === 'lanes' ? kindLink({ name: kind }) : 'desk';
+  return html`<p>${section ? html`<a href="${place}#${section}">${said}</a>` : said} ${reason}</p>`;
+}
 
 /** Like `problemNote`, but names the main cause of dead letters. @param {Pick<LivePage, 'text' | 'formats'>} page @param {KindOverview | undefined} kind @param {Problem} problem @param {string} now */
 export function kindProblemNote(page, kind, problem, now) {

@@ -3,9 +3,8 @@ import { guard } from 'lit-html/directives/guard.js';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { byId, draw, foreignText, icon, withValue } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
-import { problemNote } from '../view/problem.js';
 import { ask } from '../view/request.js';
-import { COLUMNS, overviewRow, verdictBanner } from './overview-row.js';
+import { COLUMNS, overviewRow, problemNote, verdictBanner } from './overview-row.js';
 
 /** @import { Overview } from '../../../web/status/schema.ts' */
 /** @import { Row } from './overview-row.js' */
