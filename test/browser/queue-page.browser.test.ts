@@ -290,6 +290,8 @@ describeInChromium('the page of a queue', (chromium) => {
     await activate(group.getByRole('button', { name: /^Redrive/ }), 'Shift+Tab');
     const dialog = page.getByRole('dialog', { name: /Redrive/ });
     await dialog.getByRole('row', { name: `billing 1 ${desk.swiss.length}` }).waitFor();
+    await tabTo(dialog.getByLabel('Start with a canary'));
+    await page.keyboard.press('Space');
     await activate(dialog.getByRole('button', { name: /^Redrive/ }));
     await eventually(() => expect(desk.afterFix.toSorted((a, b) => a - b)).toEqual(desk.swiss));
     await group.waitFor({ state: 'detached' });

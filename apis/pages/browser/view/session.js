@@ -273,6 +273,6 @@ export function startDrawing({ text: { text, known }, notices, session, announce
 
   drawings.add(() => {
     draw(byId('who'), who());
-    if (main) draw(byId('main'), main(), byId('main'));
+    if (main) draw(byId('main'), main());
   });
 }
