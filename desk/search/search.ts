@@ -155,7 +155,7 @@ export async function* searchSelection(
   selection: Selection,
   search: LetterSearch,
   { order = 'newest', after }: Partial<LetterOrder> = {},
-): AsyncGenerator<Hit> {
+): AsyncGenerator<Hit, void> {
   const current = await readCurrentFields(context);
   if (current.names.length === 0) {
     for await (const hit of searchJobs(context.pool, selection, search, { order, after })) {
@@ -192,7 +192,7 @@ export async function* searchWholeSelection(
   context: SearchContext,
   selection: Selection,
   search: LetterSearch,
-): AsyncGenerator<Hit> {
+): AsyncGenerator<Hit, void> {
   const current = await readCurrentFields(context);
   if (current.names.length === 0) return yield* searchSelection(context, selection, search);
   const { sql, values } = conditionOf(selection, 2);

@@ -2,7 +2,7 @@ import { causeOf } from '../../../messages/cause.ts';
 import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts';
 import { LAST_ID, type Pool, rowsOf } from '../../pool.ts';
-import { FIRST_DIED_AT } from '../messages/letter-transitions.ts';
+import { FIRST_DIED_AT } from '../messages/columns.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { WHY_NOT_CORRECTED } from './corrections.ts';

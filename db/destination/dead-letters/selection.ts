@@ -3,7 +3,7 @@
 import type { Where } from '../../../messages/fields/where.ts';
 import type { DeadLetterReason } from '../../../messages/message.ts';
 import { withoutUndefined } from '../../../runtime/options.ts';
-import { FIRST_DIED_AT } from '../messages/letter-transitions.ts';
+import { FIRST_DIED_AT } from '../messages/columns.ts';
 import { type Fate, fateOf } from './fates.ts';
 import { IS_KNOWN } from './known.ts';
 import type { Scope } from './scope.ts';

@@ -28,3 +28,7 @@ export const DIED: Columns<Pick<Dead, 'foreign'>> = {
   died_of: ['text', ({ foreign }) => foreign?.death],
   not_retried: ['text', ({ foreign }) => foreign?.notRetried],
 };
+
+/** SQL for when the letter in `messages m` first died. We may have read it much later, at `first_seen_at`. */
+export const FIRST_DIED_AT = `least(m.first_seen_at,
+  (select d.died_at from ingestion.letter_deaths d where d.message_id = m.message_id and d.cycle = 0))`;

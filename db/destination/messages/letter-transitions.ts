@@ -5,12 +5,8 @@ import type { ForeignDeath } from '../../../messages/foreign-death.ts';
 import type { Dead, Message } from '../../../messages/message.ts';
 import { type Columns, columnsVia } from '../../bulk.ts';
 import { cleared, copied, type Identified, type Transition } from './change.ts';
-import { DIED, ERROR } from './columns.ts';
+import { DIED, ERROR, FIRST_DIED_AT } from './columns.ts';
 import { ANY_STATE, AT_POSITION, CYCLE_AND_ATTEMPT } from './transition-parts.ts';
-
-/** SQL for when the letter in `messages m` first died. We may have read it much later, at `first_seen_at`. */
-export const FIRST_DIED_AT = `least(m.first_seen_at,
-  (select d.died_at from ingestion.letter_deaths d where d.message_id = m.message_id and d.cycle = 0))`;
 
 /** This describes a letter's death, with all texts masked. */
 export interface LetterDeath {
