@@ -23,6 +23,9 @@ const FORMS = `Write FIELD=VALUE, or use !=, <, <=, >, >=, ~ for "contains", or 
 /** These look like the rest of an operator of another language, as in `!==`, `=~` and `=>5`. */
 const REST_OF_OPERATOR = /^([=~]|[<>] ?[-\d])/;
 
+/** The conditions of a group are shown side by side, so people paste them as one. */
+const NEXT_CONDITION = /\s(key|exchange|type|app_id|(body|header)\.\S+?)(!?=|[<>~]|:[a-z])/;
+
 /** Returns the text between the quotes of a value, or undefined if it has none. Double quotes allow the escapes of JSON. */
 function unquoted(value: string): string | undefined {
   if (/^"([^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/u.test(value)) return JSON.parse(value) as string;
@@ -59,12 +62,14 @@ export function readWhere(text: string): Where {
   // This would be taken as a value that no letter has, so the condition would select nothing, or with `!=` everything.
   if (REST_OF_OPERATOR.test(written) && operator.endsWith('='))
     throw refuse(`has an unknown operator. ${FORMS}. If the value begins with ${written.charAt(0)}, put it in quotes`);
+  if (NEXT_CONDITION.test(written) && value === written)
+    throw refuse('has several conditions. Give each one separately. If this is one value, put it in quotes');
   return where;
 }
 
 /** Quotes the value only if `readWhere` would otherwise misread it. */
 export function writeWhere({ field, operator, value }: Where): string {
-  const needsQuotes = REST_OF_OPERATOR.test(value) || unquoted(value) !== undefined;
+  const needsQuotes = REST_OF_OPERATOR.test(value) || NEXT_CONDITION.test(value) || unquoted(value) !== undefined;
   return `${field.replace(/[\\=!<>~]| $/g, '\\$&')}${operator}${needsQuotes ? JSON.stringify(value) : value}`;
 }
 

@@ -78,6 +78,8 @@ test.each([
   ['body.a=>5', 'unknown operator'],
   ['body.a!=""', 'lacks a value'],
   [' =CHF', 'is incomplete'],
+  ['key=order.refunded  header.tenant=acme', 'has several conditions'],
+  ['body.a!=1 and body.b:missing', 'has several conditions'],
 ])('%s is refused', (text, reason) => expect(() => readWhere(text)).toThrow(reason));
 
 test.each([
@@ -88,11 +90,16 @@ test.each([
   ['body.city="\\"Bern\\""', '=', '"Bern"'],
   ['body.city="C:\\Users"', '=', 'C:\\Users'],
   ['body.city="=1"', '=', '=1'],
+  ['body.city="no key=1"', '=', 'no key=1'],
   ['body.city~ York', '~', ' York'],
   ['body.city=<none>', '=', '<none>'],
 ])('%s is read as people mean it', (text, operator, value) =>
   expect(readWhere(text)).toEqual({ field: 'body.city', operator, value }),
 );
+
+test('a value that looks like a second condition is written in quotes', () => {
+  expect(writeWhere({ field: 'body.note', operator: '=', value: 'no key=1' })).toBe('body.note="no key=1"');
+});
 
 test('a written condition reads the same, whatever its field and value', () => {
   const text = fc.string({ minLength: 1, unit: fc.constantFrom(...'a1.:=!<>~\\ \n\'"é'.split('')) });
