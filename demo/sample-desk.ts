@@ -7,7 +7,7 @@ import { createPasswords } from '../apis/web/access/passwords.ts';
 import { withTokens } from '../apis/web/access/token-command.ts';
 import { createToken } from '../apis/web/access/tokens.ts';
 import type { Config } from '../config/define.ts';
-import { addUser, changeUser } from '../db/destination/access/users.ts';
+import { addUser, changeUser, writeAudit } from '../db/destination/access/users.ts';
 import { inTransaction, type Pool } from '../db/pool.ts';
 import { servicesOf, settingsOf } from '../local/layout.ts';
 import { USER } from '../local/service.ts';
@@ -32,12 +32,15 @@ function addressesIn(env: NodeJS.ProcessEnv, config: Config) {
 }
 
 /** Gives each team an operator who has the team's name. */
-async function addMembers(pool: Pool, password: string): Promise<void> {
+async function addMembers(pool: Pool, actor: string, password: string): Promise<void> {
   const passwordHash = await createPasswords().hash(password);
   await inTransaction(pool, async (client) => {
-    for (const name of Object.keys(TEAMS))
-      if (!(await addUser(client, { name, role: 'operator', teams: [name], passwordHash })))
-        await changeUser(client, name, { passwordHash });
+    for (const name of Object.keys(TEAMS)) {
+      const user = { name, role: 'operator' as const, teams: [name] };
+      if (await addUser(client, { ...user, passwordHash }))
+        await writeAudit(client, { actor, action: 'user_added', detail: user });
+      else await changeUser(client, name, { passwordHash });
+    }
   });
 }
 
@@ -56,7 +59,7 @@ export async function loadDeskSample(env: NodeJS.ProcessEnv, config: Config): Pr
   const { desk, services, database, password } = addressesIn(env, config);
   const { published } = (await ask('POST', `${services}/sample`)) as { published: number };
   const file = await withTokens({ DESTINATION_DATABASE_URL: database }, async (pool, actor) => {
-    await addMembers(pool, password);
+    await addMembers(pool, actor, password);
     return saveCommandSettings(pool, actor, desk, join(dataFolder(env), DESK_FOLDER));
   });
   // Only a terminal may show a password, because other output often goes to a log.

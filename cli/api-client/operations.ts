@@ -248,13 +248,16 @@ async function follow(terminal: Terminal, first: Operation, timeout: number | un
   return (await terminal.watch(read, (operation) => !isWorking(operation), goesOn, timeout)) ?? first;
 }
 
+/** `service_failing` is about earlier retries, and would read as if the operation were failing. */
+const DELAY_NOTHING = ['dead_letters', 'unbalanced', 'service_failing'];
+
 /** Lists possible reasons why an operation is stalled. Each reason has a stable key for deduplication, because the numbers in its text change. */
 function delaysOf(operation: Operation, overview: Overview): [key: string, text: string][] {
   const { kinds, waits_for: waitsFor } = operation;
   const own = overview.kinds.filter(({ kind }) => kinds.includes(kind));
   const problems = [...overview.problems, ...own.flatMap(({ problems }) => problems)];
   const delays: [string, string][] = problems
-    .filter(({ code }) => code !== 'dead_letters' && code !== 'unbalanced')
+    .filter(({ code }) => !DELAY_NOTHING.includes(code))
     .map(({ code, name = '', text }) => [`${code} ${name}`, text]);
   if (waitsFor !== null && !problems.some(({ code }) => code === 'redrive_waiting'))
     delays.push(['broker', `The operation waits: ${waitsFor}`]);

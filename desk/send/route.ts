@@ -291,7 +291,7 @@ function changesOf({ route, mayBeConverted }: Needs, through: Through): Hazard[]
     ...(original !== '' && used !== original
       ? arrives(
           `through ${used || 'the default exchange'} instead of ${original}`,
-          'If the service publishes to the exchange of a delivery, it needs permission to write to ours',
+          'This only matters if the service publishes to the exchange from which a message came. It then needs permission to write to that one',
         )
       : []),
     ...(mayBeConverted

@@ -62,6 +62,12 @@ describeInChromium('the pages of a desk with teams', (chromium) => {
     expect(errors()).toEqual([]);
   });
 
+  test("the page of another team's queue does not claim that it has no dead letters", async () => {
+    const { page } = await visitAs('ada', '/desk?queue=zebra.mail');
+    await page.getByText('You only see the queues of your teams').waitFor();
+    expect(await page.locator('main').innerText()).not.toMatch(/no (dead )?letters/i);
+  });
+
   test('a global user sees the owner of each queue, and finds those without one', async () => {
     const { page } = await visitAs(OPERATOR.name, '/queues');
     await page.locator('#ranking tr', { hasText: 'zebra.mail' }).getByText('Team zebra').waitFor();

@@ -34,7 +34,7 @@ describeDesk((desk) => {
   test('filters by source, kind, reason, title and time, and finds a message by its ID', async () => {
     const [last] = desk.state.letters.slice(-1);
     Object.assign(last ?? {}, { kind: 'invoice' });
-    const { page, allErrors } = await desk.open();
+    const { page, errors } = await desk.open();
     await page.getByLabel('Kind').selectOption('invoice');
     await eventually(async () => expect(await rows(page).count()).toBe(1));
     await page.getByText('No operations for this kind.').waitFor();
@@ -69,7 +69,7 @@ describeDesk((desk) => {
     await search.press('Escape');
     await page.getByRole('button', { name: 'Discarded' }).click();
     await page.getByText('No discarded messages.').waitFor();
-    expect(allErrors()).toEqual([]);
+    expect(errors()).toEqual([]);
   });
 
   test('can list the oldest first', async () => {
@@ -96,6 +96,28 @@ describeDesk((desk) => {
     await page.locator('#letters').getByRole('button', { name: 'Update' }).click();
     await page.getByText('1 selected.').waitFor();
     await page.getByText('The list has changed.').waitFor({ state: 'hidden' });
+  });
+
+  test('holds still while the user points at it, and catches up afterward', async () => {
+    const { page } = await desk.open();
+    await rows(page).first().hover();
+    desk.state.letters = desk.state.letters.slice(0, 3);
+    await page.getByText('The list has changed.').waitFor();
+    await page.mouse.move(0, 0);
+    await eventually(async () => expect(await rows(page).count()).toBe(3));
+  });
+
+  test('does not hold still for a pointer that a closed dialog has left over it', async () => {
+    const { page } = await desk.open();
+    await page.setViewportSize({ width: 1280, height: 2000 });
+    await page.locator('#who').getByRole('button', { name: 'Log in' }).press('Enter');
+    await page.getByRole('dialog').waitFor();
+    const { x = NaN, y = NaN } = (await rows(page).nth(2).boundingBox()) ?? {};
+    await page.mouse.move(x + 100, y + 10);
+    await page.keyboard.press('Escape');
+    await page.locator('#letter-list:hover').waitFor();
+    desk.state.letters = desk.state.letters.slice(0, 3);
+    await eventually(async () => expect(await rows(page).count()).toBe(3));
   });
 
   test('shows an empty state, and new dead letters without a reload', async () => {

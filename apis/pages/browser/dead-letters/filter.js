@@ -92,14 +92,16 @@ function localOf(iso) {
   return new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 }
 
-/** Whether this is our ID of a letter. Any other UUID may be a service's own ID, which only a search finds. @param {string} id */
-async function isLetter(id) {
-  // If this request fails, the search will fail too, and say why.
-  const found = await ask('/v0/dead-letters', { message_id: id }, AbortSignal.timeout(30_000)).catch(() => ({
-    dead_letters: [],
-  }));
-  return /** @type {{ dead_letters: unknown[] }} */ (found).dead_letters.length > 0;
-}
+/**
+ * Whether this is our ID of a message. Any other UUID may be a service's own ID, which only a search finds. If the request fails for
+ * another reason, the search fails too, and says why.
+ * @param {string} id
+ */
+const isOurId = (id) =>
+  ask(`/v0/messages/${id}`, {}, AbortSignal.timeout(30_000)).then(
+    () => true,
+    () => false,
+  );
 
 /** The filter form. The filter and the order are part of the URL, so that a user can share them and go back. @param {Desk} page @param {() => void} onChange */
 export function createFilter(page, onChange) {
@@ -156,7 +158,7 @@ export function createFilter(page, onChange) {
 
   /** @param {string} said */
   async function searchFor(said) {
-    const isId = isMessageId(said) && (await isLetter(said));
+    const isId = isMessageId(said) && (await isOurId(said));
     if (said !== words.trim()) return;
     change(
       { message_id: isId ? said.toLowerCase() : undefined, q: isId ? undefined : said },

@@ -1,7 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { onDemand } from '../view/dialog.js';
-import { isMessageId } from '../view/hash-link.js';
 import { bones, button, foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
 import { discardNote } from '../message/discarded.js';
 import { createList, MAX } from '../view/list.js';
@@ -38,6 +37,8 @@ export function createLetters(page, filter, sum) {
   const { formats } = page;
   const { text, count } = page.text;
   let hasChanged = false;
+  /** Whether the user has moved the pointer over the rows. It may also rest there because a dialog has closed beneath it. */
+  let isPointedAt = false;
   /** How many letters the search or the conditions could not look into, on the pages so far. */
   let unread = 0;
   /** Names the fields of a condition that no letter has. */
@@ -80,8 +81,7 @@ export function createLetters(page, filter, sum) {
 
   /** Whether to defer reloading the list, because the user is reading it or has selected rows. */
   function isHeld() {
-    const rows = document.getElementById('letter-list');
-    const isThere = rows !== null && (rows.matches(':hover') || rows.contains(document.activeElement));
+    const isThere = isPointedAt || document.getElementById('letter-list')?.contains(document.activeElement) === true;
     return list.items.length > 0 && (chosen === 'all' || chosen.size > 0 || isThere || document.hidden);
   }
 
@@ -229,21 +229,22 @@ export function createLetters(page, filter, sum) {
     </p>`;
   }
 
+  /** Call this when the dead letters have changed. Reloads the list unless that would disturb the user. */
+  function onChange() {
+    hasChanged = list.items.length > MAX || isHeld();
+    if (!hasChanged) void read();
+    page.draw();
+  }
+
   return {
     load,
     isInvalid: () => list.isInvalid,
     refresh: () => void read(),
-    /** Call this when the dead letters have changed. Reloads the list unless that would disturb the user. */
-    onChange() {
-      hasChanged = list.items.length > MAX || isHeld();
-      if (!hasChanged) void read();
-      page.draw();
-    },
-    tryAgain: list.tryAgain,
+    onChange,
+    /** Catches up on a reload that has failed, or that we have deferred. */
+    tryAgain: () => (hasChanged ? onChange() : list.tryAgain()),
     view() {
-      const { message_id: id, q = '', queue } = filter.current();
-      // The ID of a message that is no longer dead finds no letter, but it still has a timeline.
-      const one = id ?? (isMessageId(q) ? q.toLowerCase() : undefined);
+      const { message_id: one, queue } = filter.current();
       // The page of a queue saves room by keeping the filter inside this panel, with its tabs in place of the title.
       const isOfQueue = queue !== undefined;
       const reason = whyNot(page);
@@ -261,7 +262,12 @@ export function createLetters(page, filter, sum) {
           <p class="changed well small" data-tone="info" role="status" ?hidden=${!hasChanged}>
             ${text('letters.changed')} ${button(text('letters.update'), () => read(true), 'link')}
           </p>
-          <ul class="list" id="letter-list">
+          <ul
+            class="list"
+            id="letter-list"
+            @pointermove=${() => (isPointedAt = true)}
+            @pointerleave=${() => (isPointedAt = false)}
+          >
             ${list.isBusy && list.items.length === 0 ? bones('bone', 6) : repeat(list.items, keyOf, row)}
           </ul>
           ${stateOf('letters-state', said())}

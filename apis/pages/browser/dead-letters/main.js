@@ -111,6 +111,7 @@ const columns = (main, side) => html`
 /** @param {unknown} explanation */
 function pageOfQueue(explanation) {
   const [head, chart, causes, list] = [ofQueue?.head(health()), ofQueue?.chart(), groups.view(), letters.view()];
+  if (ofQueue?.mayBeOfOtherTeam()) return head;
   const rest = [operations.view(), ofQueue?.retries(), queue.audit()];
   if (oneColumn.matches) return [head, causes, explanation, list, chart, rest];
   return [head, columns([causes, explanation, list], [chart, rest])];

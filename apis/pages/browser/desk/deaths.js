@@ -73,6 +73,7 @@ export function createDeathChart(page, chosen) {
         <li data-progress="discarded"><span class="swatch"></span>${recovered}</li>
         ${deploys.length > 0 ? html`<li><span class="deploy-swatch"></span>${text('deaths.deploy')}</li>` : nothing}
       </ul>
+      <p class="note">${text('deaths.left-out')}</p>
       ${deploys.length > 0 ? html`<p class="note" id="deploys">${text('deaths.deploys', { times: times.join('; ') })}</p>` : nothing}
       <details class="small">
         <summary class="quiet">${text('deaths.table')}</summary>

@@ -145,7 +145,8 @@ export function createQueueHead(desk, chosen) {
     head(health) {
       const overview = health?.current();
       const problems = overview?.problems.filter(({ code }) => code !== 'dead_letters') ?? [];
-      const failure = isUnknown ? text('queues.unknown') : whyStale(desk, poll);
+      const whyUnknown = text(desk.session.isMember() ? 'queues.unknown.member' : 'queues.unknown');
+      const failure = isUnknown ? whyUnknown : whyStale(desk, poll);
       // Never report a healthy queue based on stale or missing data.
       const look = details && overview && !failure ? lookOf(details, problems) : UNKNOWN;
       const isBusy = !details && !failure;
@@ -173,6 +174,8 @@ export function createQueueHead(desk, chosen) {
         </div>
       </section>`;
     },
+    /** Whether the queue may belong to another team. Its lists would then be empty, although it has letters. */
+    mayBeOfOtherTeam: () => isUnknown && desk.session.isMember(),
     chart: () => (isUnknown ? nothing : chart.view()),
     retries: () => (details ? [retries(details), known.view(details), risks(details)] : nothing),
   };

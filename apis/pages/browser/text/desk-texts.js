@@ -143,8 +143,8 @@ export const deskTexts = {
 
   'audit.title': ['Audit log', 'Auditoria'],
   'audit.lead': [
-    'Who did what at the desk, including refused requests.',
-    'Quem fez o quê no painel, incluindo o que foi recusado.',
+    'Who changed what at the desk, and who was denied access.',
+    'Quem alterou o quê no painel, e quem teve o acesso negado.',
   ],
 };
 

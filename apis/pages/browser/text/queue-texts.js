@@ -40,6 +40,10 @@ export const queueTexts = {
     'We have no letters of this queue, and read no dead-letter queue that it feeds.',
     'Não temos mensagens desta fila, nem lemos uma fila de mensagens mortas que ela alimente.',
   ],
+  'queues.unknown.member': [
+    'You only see the queues of your teams, and none of them has this name.',
+    'Você só vê as filas das suas equipes, e nenhuma delas tem este nome.',
+  ],
   'queues.state.succeeded': ['Nothing is wrong', 'Está tudo certo'],
   'queues.state.info': ['Cannot take letters', 'Não pode receber mensagens'],
   'queues.state.alert': ['Needs attention', 'Precisa de atenção'],
@@ -195,6 +199,7 @@ export const queueTexts = {
     'No letter is dead or retrying, and none has recovered through a retry in the last day.',
     'Nenhuma mensagem está morta ou em nova tentativa, e nenhuma se recuperou com uma nova tentativa no último dia.',
   ],
+  'deaths.left-out': ['Without redriven and discarded letters.', 'Sem as mensagens reenviadas e descartadas.'],
   'deaths.scale': ['Up to {top} in {width}', 'Até {top} em {width}'],
   'deaths.seconds': ['{n} {second|seconds}', '{n} {segundo|segundos}'],
   'deaths.minutes': ['{n} {minute|minutes}', '{n} {minuto|minutos}'],

@@ -83,9 +83,9 @@ export function openForm(
   async function trySending() {
     wasTried = true;
     const values = validate();
+    failure = '';
     if (!isSending && Object.values(faults).every((fault) => fault === '')) {
       isSending = true;
-      failure = '';
       draw();
       try {
         await send(values);
