@@ -42,3 +42,22 @@ export async function cancelStatement(client: pg.ClientBase): Promise<void> {
   if (!(await inTime(isTaken, responseTimeout(TIMEOUT)))) stream.destroy();
   request.stream.destroy();
 }
+
+/** Runs `work` on the client, and cancels its running statement once the signal is aborted. */
+export async function cancelOnAbort<T>(
+  client: pg.ClientBase,
+  signal: AbortSignal | undefined,
+  work: () => Promise<T>,
+): Promise<T> {
+  let ending: Promise<unknown> | undefined;
+  const end = () => {
+    ending = cancelStatement(client);
+  };
+  signal?.addEventListener('abort', end, { once: true });
+  try {
+    return await work();
+  } finally {
+    signal?.removeEventListener('abort', end);
+    await ending;
+  }
+}

@@ -1,5 +1,6 @@
 // Says in SQL which rows of `letter_fields` this process may use. A row of another version may have a value that is now hidden.
 import pg from 'pg';
+import { cancelOnAbort } from '../../db/cancel.ts';
 import { inTransaction, type Pool, rowsOf } from '../../db/pool.ts';
 import { isHiddenBy } from '../../messages/fields/fields.ts';
 import type { Where } from '../../messages/fields/where.ts';
@@ -57,13 +58,15 @@ export async function readCurrentFields(context: SearchContext, decodedSince?: D
   };
 }
 
-/** Runs a statement that may read the fields of most letters. Our pools forbid the plans that are fastest for that. */
+/** Runs a statement that may read the fields of most letters. Our pools forbid the plans that are fastest for that. `signal` cancels it. */
 export const readInBulk = <Row extends pg.QueryResultRow>(
   pool: Pool,
   text: string,
   values: unknown[],
+  signal?: AbortSignal,
 ): Promise<Row[]> =>
   inTransaction(pool, async (client) => {
     await client.query(`set local enable_seqscan = on; set local enable_hashjoin = on; set local work_mem = '32MB'`);
-    return rowsOf<Row>(client, text, values);
+    signal?.throwIfAborted();
+    return cancelOnAbort(client, signal, () => rowsOf<Row>(client, text, values));
   });

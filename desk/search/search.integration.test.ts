@@ -8,6 +8,7 @@ import { wantedOf } from '../../messages/fields/search.ts';
 import { readWhere } from '../../messages/fields/where.ts';
 import { type AnyKind, kindsOf } from '../../messages/message-kind.ts';
 import { createEndput } from '../../test/harness/databases.ts';
+import { eventually } from '../../test/harness/eventually.ts';
 import { explainLetters } from '../explain/letters.ts';
 import { writeFields } from '../store/fields.ts';
 import { insertLetter, type LetterParts } from '../store/letters.fixture.ts';
@@ -135,6 +136,24 @@ describe('a search', () => {
     await add({ body: ADA }, HIDING);
     expect(await find(HIDING, { q: '"email":"ada@example.com"' })).toEqual([]);
   });
+
+  test.each([searchSelection, searchWholeSelection])(
+    'cancels its statement once its client has gone: %o',
+    async (run) => {
+      const { pool, add } = await setUp();
+      await add({ body: ADA }, PLAIN);
+      const [kinds, gone] = [kindsOf(PLAIN), new AbortController()];
+      const search = { kinds, where: [readWhere('body.currency=CHF')], readsData: true };
+      await inTransaction(pool, async (client) => {
+        await client.query('lock table ingestion.letter_fields');
+        const first = run({ pool, kinds, signal: gone.signal }, { scope: null }, search).next();
+        const waiting = `select from pg_stat_activity where datname = current_database() and wait_event = 'relation'`;
+        await eventually(async () => expect(await rowsOf(pool, waiting)).toHaveLength(1));
+        gone.abort();
+        await expect(first).rejects.toMatchObject({ code: '57014' });
+      });
+    },
+  );
 
   test('goes on after the letters of its first statement', async () => {
     const { pool, add, find } = await setUp();

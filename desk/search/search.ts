@@ -108,7 +108,12 @@ function readCandidates(
     select "messageId", title, error, "hasTitle", "byWhere", "byWords", "isJob", "isOutdated",
            case when n = $3 or total >= ${MAX_BYTES} then ${microsecondsOf('died_at')} end as "lastDied"
       from candidates where total - size < ${MAX_BYTES} order by n`;
-  return readInBulk(current.pool, text, [after?.died, after?.messageId, limit, wordsIn(search), ...condition.values]);
+  return readInBulk(
+    current.pool,
+    text,
+    [after?.died, after?.messageId, limit, wordsIn(search), ...condition.values],
+    current.signal,
+  );
 }
 
 function hitOf(
@@ -200,7 +205,12 @@ export async function* searchWholeSelection(
     select coalesce(not "isJob" and "byWhere" = 'match' and "byWords" = 'match', false) as "isMatch", string_agg("messageId"::text, ',') as ids
       from (select * from (select ${columnsOf(current, search, '$1')} from ingestion.messages m ${current.join} where ${sql} offset 0) checked
              where ${MAY_MATCH} limit ${MAX_AT_ONCE + 1}) candidates group by 1`;
-  const rows = await readInBulk<{ isMatch: boolean; ids: string }>(current.pool, text, [wordsIn(search), ...values]);
+  const rows = await readInBulk<{ isMatch: boolean; ids: string }>(
+    current.pool,
+    text,
+    [wordsIn(search), ...values],
+    current.signal,
+  );
   const idsWith = (isMatch: boolean) => rows.find((row) => row.isMatch === isMatch)?.ids.split(',') ?? [];
   const [matches, undecided] = [idsWith(true), idsWith(false)];
   if (matches.length + undecided.length > MAX_AT_ONCE) return yield* searchSelection(context, selection, search);

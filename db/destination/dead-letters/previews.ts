@@ -1,6 +1,6 @@
 // Counts the letters that a command would take, and remembers them for the operation that follows.
 import { randomUUID } from 'node:crypto';
-import { cancelStatement } from '../../cancel.ts';
+import { cancelOnAbort } from '../../cancel.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { countUnknownAmong } from './fates.ts';
 import type { Scope } from './scope.ts';
@@ -32,19 +32,7 @@ const QUEUES_OF_FITTING = `case when not exists (select from fitting where died_
 
 /** Summarizes the dead letters that a command would select right now. Aborting `signal` also cancels the query on the server. */
 export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSignal): Promise<Preview> =>
-  inTransaction(pool, async (client) => {
-    let ending: Promise<unknown> | undefined;
-    const end = () => {
-      ending = cancelStatement(client);
-    };
-    signal.addEventListener('abort', end, { once: true });
-    try {
-      return await storePreview(client, command);
-    } finally {
-      signal.removeEventListener('abort', end);
-      await ending;
-    }
-  });
+  inTransaction(pool, (client) => cancelOnAbort(client, signal, () => storePreview(client, command)));
 
 async function storePreview(client: PoolClient, command: Selecting): Promise<Preview> {
   const id = randomUUID();
