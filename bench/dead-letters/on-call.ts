@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { ConfirmChannel } from 'amqplib';
 import type { Browser, Request } from 'playwright-core';
+import { findBrowserForTests } from '../../test/harness/chromium.ts';
 import { inWords, keepResult, say } from '../figures.ts';
 import { describeSurroundings } from '../machine.ts';
 import { launchBrowser } from '../pages/browser.ts';
@@ -16,8 +17,6 @@ const many = Number(values.size ?? 300_000);
 if (!Number.isInteger(many) || many < 100) throw new RangeError('--size must be an integer of at least 100');
 const SIZES = [100, many];
 const ROUNDS = 3;
-/** In milliseconds. The desk reuses some answers for a moment, and a round must not profit from the one before. */
-const PAUSE = 3_000;
 /** A page is complete once it has not asked for anything new for this many milliseconds. */
 const QUIET = 700;
 
@@ -25,9 +24,9 @@ const QUEUE = '/desk?queue=billing';
 const pagesWith = (id: string) => ({
   'the ranking of queues': '/',
   'the page of the queue': QUEUE,
-  'that page for a group with two thirds of the letters': `${QUEUE}&where=body.currency%3DCHF`,
-  'that page with a search for one invoice': `${QUEUE}&search=%22INV-31%22`,
-  'that page with a search for two words': `${QUEUE}&search=invoice+INV-31`,
+  'the page of a group with two thirds of the letters': `${QUEUE}&where=body.currency%3DCHF`,
+  'a search for one invoice': `${QUEUE}&search=%22INV-31%22`,
+  'a search for a field and its value': `${QUEUE}&search=invoice+INV-31`,
   'one letter': `${QUEUE}#message=${id}`,
   'all dead letters': '/desk',
   'all messages': '/kind',
@@ -67,7 +66,12 @@ async function timePage(browser: Browser, desk: Desk, path: string): Promise<num
     if (!asked.has(request.url())) open.add(request);
     asked.add(request.url());
   });
-  page.on('requestfinished', end).on('requestfailed', end);
+  page.on('requestfinished', end);
+  // The page aborts its first requests once it knows the user, and asks again.
+  page.on('requestfailed', (request) => {
+    if (open.has(request)) asked.delete(request.url());
+    end(request);
+  });
   page.on('response', (response) => {
     if (response.status() >= 400) refused.push(response.url());
   });
@@ -102,26 +106,23 @@ async function measure(system: System, channel: ConfirmChannel, letters: number)
     desk.token,
   );
   const id = list.dead_letters[0]?.message_id ?? '';
-  const browser = await launchBrowser();
+  const browser = await launchBrowser(findBrowserForTests());
   const timers = [
     ...Object.entries(pagesWith(id)).map(([label, path]) => ({ label, time: () => timePage(browser, desk, path) })),
     ...Object.entries(commandsWith(id)).map(([label, line]) => ({ label, time: () => timeCommand(desk, line) })),
   ];
-  const medians = new Map<string, number>();
+  const times = new Map(timers.map(({ label }): [string, number[]] => [label, []]));
   try {
-    for (const { label, time } of timers) {
-      const times = [];
-      for (let round = 0; round < ROUNDS; round += 1) {
-        times.push(Math.round(await time()));
-        await sleep(PAUSE);
+    for (let round = 0; round < ROUNDS; round += 1)
+      for (const { label, time } of timers) {
+        const took = Math.round(await time());
+        say(`${inWords(letters)} letters, ${label}: ${took} ms`);
+        times.get(label)?.push(took);
       }
-      say(`${inWords(letters)} letters, ${label}: ${times.join(', ')} ms`);
-      medians.set(label, medianBy(times, Number) ?? NaN);
-    }
   } finally {
     await browser.close();
   }
-  return medians;
+  return new Map([...times].map(([label, all]) => [label, medianBy(all, Number) ?? NaN]));
 }
 
 const before = await describeSurroundings();

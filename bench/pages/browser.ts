@@ -12,8 +12,7 @@ const WATCH_TASKS = `
   }).observe({ type: 'longtask' });`;
 const VIEWPORT = { viewport: { width: 1440, height: 900 } };
 
-export function launchBrowser(): Promise<Browser> {
-  const executablePath = findChromium();
+export function launchBrowser(executablePath = findChromium()): Promise<Browser> {
   if (executablePath === undefined) throw new Error('there is no Chromium; apt-get install chromium');
   return chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-dev-shm-usage'] });
 }
