@@ -187,7 +187,7 @@ export function createLetters(page, filter, sum) {
 
   function said() {
     const { message_id: one, state } = filter.current();
-    if (list.isInvalid) return '';
+    if (list.mistake !== '') return '';
     if (list.failure !== '' || list.isBusy || list.items.length > 0) return list.failure;
     // Text searches have a time limit, so a page may be empty even though more results exist.
     if (list.next !== null) return text('letters.look-on');
@@ -219,9 +219,9 @@ export function createLetters(page, filter, sum) {
   /** Shows the server's words about a mistake in the filter, or its hint about a search that may have gone wrong. */
   function remarks() {
     if (list.isBusy) return nothing;
-    if (list.isInvalid)
+    if (list.mistake !== '')
       return html`<p class="well small" data-tone="bad" id="letters-mistake" role="alert">
-        <strong>${text('filter.invalid')}</strong> <span lang="en">${foreignText(list.failure)}</span>
+        <strong>${text('filter.invalid')}</strong> <span lang="en">${foreignText(list.mistake)}</span>
       </p>`;
     if (hint === '' || list.failure !== '') return nothing;
     return html`<p class="well small" data-tone="warn" id="letters-hint" role="status" lang="en">
@@ -238,7 +238,7 @@ export function createLetters(page, filter, sum) {
 
   return {
     load,
-    isInvalid: () => list.isInvalid,
+    isInvalid: () => list.mistake !== '',
     refresh: () => void read(),
     onChange,
     /** Catches up on a reload that has failed, or that we have deferred. */

@@ -26,8 +26,8 @@ export function createList(page, keyOf, read, failed = 'failed') {
     next: null,
     isBusy: true,
     failure: '',
-    /** Whether the server has found a mistake in the filter. */
-    isInvalid: false,
+    /** The server's words about a mistake in the filter, if that is why the list has failed. */
+    mistake: '',
     /**
      * Reloads the items shown so far. If a cursor is given, appends the next page instead.
      * @param {{ after?: string | null, isOther?: boolean }} [how] `isOther`: the filter or order has changed
@@ -50,15 +50,15 @@ export function createList(page, keyOf, read, failed = 'failed') {
         list.items = [...before, ...answer.items.filter((item) => !keys.has(keyOf(item)))];
         list.next = answer.next;
         list.failure = '';
-        list.isInvalid = false;
+        list.mistake = '';
       } catch (error) {
         if (signal.aborted) return;
         mayBeAnswered = mayPass(error);
         lackedLogin = needsLogin(error);
         if (isOther) [list.items, list.next] = [[], null];
-        list.isInvalid = error instanceof RequestFailed && error.status === 400;
         const why = whyItFailed(error, page.text);
-        list.failure = list.isInvalid ? why : page.text.text(failed, { why });
+        list.mistake = error instanceof RequestFailed && error.status === 400 ? why : '';
+        list.failure = page.text.text(failed, { why });
       }
       list.isBusy = false;
       page.draw();
