@@ -87,10 +87,9 @@ async function timePage(browser: Browser, desk: Desk, path: string): Promise<num
 async function timeCommand(desk: Desk, line: string): Promise<number> {
   const [command = '', ...words] = line.split(' ');
   const began = performance.now();
+  const code = await desk.exitCodeOf(command, ...words);
   // `status` exits with 1 because of the dead letters.
-  await desk.run(command, ...words).catch((error: unknown) => {
-    if (command !== 'status' || (error as { code?: unknown }).code !== 1) throw error;
-  });
+  if (code !== (command === 'status' ? 1 : 0)) throw new Error(`${line} has exited with ${code}`);
   return performance.now() - began;
 }
 

@@ -1,5 +1,6 @@
 /** Sets up a service's queue with its dead-letter queue, and the command `desk` beside them. */
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { promisify } from 'node:util';
 import { type ConfirmChannel, connect } from 'amqplib';
 import { nodeProgram } from '../../local/services/node-program.ts';
@@ -57,6 +58,13 @@ export async function startDesk(system: System, ...flags: string[]) {
           maxBuffer: Infinity,
         })
       ).stdout,
+    /** Like `run`, but drops the output, which may be too long for a string. Resolves with the exit code. */
+    async exitCodeOf(command: string, ...words: string[]): Promise<number | null> {
+      const args = [...(await nodeProgram(command)), ...words];
+      const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+      await once(child, 'exit');
+      return child.exitCode;
+    },
     /** Resolves with the bytes of our tables and indexes. */
     async sizeAfter(vacuum: 'vacuum analyze' | 'vacuum full'): Promise<number> {
       await queryOnce(endput, vacuum);
