@@ -61,7 +61,7 @@ export interface Services {
   /** `probeWrites` resolves with the reason why the destination takes no writes, if any. */
   monitor: { read: () => Promise<Monitored>; probeWrites: () => Promise<string | undefined> };
   /** If omitted, stored titles and errors are shown as they are. */
-  masking?: Pick<Masking, 'isDone' | 'requireDone'>;
+  masking?: Pick<Masking, 'isDone' | 'requireDone'> | undefined;
   /** Persists attempt records. */
   record: RecordContext['record'];
   /** Announces new messages in the background. */

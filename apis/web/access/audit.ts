@@ -1,10 +1,10 @@
 import Type from 'typebox';
 import { readAudit } from '../../../db/destination/access/users.ts';
-import { readCauses } from '../../../db/destination/dead-letters/operations.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { FOR_TEAMS } from './guard.ts';
 import type { Services } from '../services.ts';
+import { readQuotedCauses } from '../dead-letters/quoted-causes.ts';
 import { onDestination, pageOf, readCursor } from '../requests.ts';
 import { named, Next, PageQuery, Time } from '../schemas.ts';
 
@@ -54,9 +54,7 @@ export function registerAudit(
     const rows = await onDestination(() => readAudit(pool, scope, query.limit + 1, after));
     const { page, next } = pageOf(rows, query.limit, ({ id }) => id);
     const ids = page.flatMap((entry) => operationWithCause(entry) ?? []);
-    // A cause quotes an error, which may still have a hidden value.
-    const mayQuote = ids.length > 0 && (await masking?.isDone()) !== false;
-    const causes = await onDestination(() => readCauses(pool, mayQuote ? ids : []));
+    const causes = await onDestination(() => readQuotedCauses({ pool, masking }, ids));
     const entries = page.map(({ at, queues, ...entry }) => {
       const cause = causes.get(operationWithCause(entry) ?? '');
       return { ...entry, at: at.toISOString(), ...(queues && { queues }), ...(cause !== undefined && { cause }) };

@@ -14,12 +14,15 @@ import { bodyOf, createDeskWithLetters, kinds, openGuard, serve } from './letter
 import { Operation } from './operation-view.ts';
 import { OperationMessagePage, OperationPage, registerOperations } from './operations.ts';
 
-async function setUp(known = kinds) {
+async function setUp(
+  known = kinds,
+  masking = { isDone: () => Promise.resolve(true), requireDone: () => Promise.resolve() },
+) {
   const desk = await createDeskWithLetters(installedBroker());
   onTestFinished(() => desk.stop());
   const { app, ask } = await serve((server) => {
     registerCommands(server, { kinds: known, deskPool: desk.pool, guard: openGuard });
-    registerOperations(server, { kinds: known, pool: desk.pool, guard: openGuard });
+    registerOperations(server, { kinds: known, pool: desk.pool, guard: openGuard, masking });
   });
   const refused = async (status: number, code: string, url: string, payload?: object) => {
     const { code: said, message } = await ask(ErrorAnswer, status, 'POST', url, payload);
@@ -323,4 +326,23 @@ test('requests with the same idempotency key and body start one operation, even 
   const repeats = await Promise.all([1, 2, 3].map(() => discard('first', 'old')));
   expect(new Set(repeats).size).toBe(1);
   expect(new Set([...repeats, await discard('second', 'old'), await discard('first', 'wrong')]).size).toBe(3);
+});
+
+test('an operation can be paused while stored errors are being masked, but its answer does not quote the cause', async () => {
+  let isMasked = true;
+  const masking = { isDone: () => Promise.resolve(isMasked), requireDone: () => Promise.resolve() };
+  const { desk, ask } = await setUp(kinds, masking);
+  await desk.addLetters(3);
+  const [filter] = await desk.query<{ cause_key: string }>('select cause_key from messages limit 1');
+  // Without a consumer, the canary waits after its first letter.
+  const { id } = await ask(Operation, 202, 'POST', `${LETTERS}/redrive`, { selection: { filter }, canary: {} });
+  desk.start();
+  await eventually(async () =>
+    expect(await ask(Operation, 200, 'GET', `/v0/operations/${id}`)).toMatchObject({ cause: 'the shop is closed' }),
+  );
+
+  isMasked = false;
+  const paused = await ask(Operation, 200, 'POST', `/v0/operations/${id}/pause`);
+  expect(paused.state).toBe('paused');
+  expect(JSON.stringify(paused)).not.toContain('shop');
 });

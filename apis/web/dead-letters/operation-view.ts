@@ -2,11 +2,7 @@
 import Type, { type Static } from 'typebox';
 import { countRefused } from '../../../db/destination/dead-letters/corrections.ts';
 import { countFates, type FateCounts, NO_FATES, readLastStep } from '../../../db/destination/dead-letters/fates.ts';
-import {
-  type Operation as KnownOperation,
-  readCauses,
-  readWorstError,
-} from '../../../db/destination/dead-letters/operations.ts';
+import { type Operation as KnownOperation, readWorstError } from '../../../db/destination/dead-letters/operations.ts';
 import { askedFilter } from '../../../db/destination/dead-letters/selection.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { countRepeated, countUnsent } from '../../../desk/store/due-sends.ts';
@@ -14,7 +10,9 @@ import { isForeign, type Kinds } from '../../../messages/message-kind.ts';
 import { currentName } from '../by-kind.ts';
 import { FateName } from '../desk/letter-facts.ts';
 import { named, nullable, shown, Time } from '../schemas.ts';
+import type { Services } from '../services.ts';
 import { Hint, LetterFilter, Unread } from './filter.ts';
+import { readQuotedCauses } from './quoted-causes.ts';
 import { RetryingLeftOut, UnknownFates } from './selection.ts';
 
 const fateFields = {
@@ -220,13 +218,12 @@ async function explainStop(
 
 /** Like `shownOperation`, with the details that need further queries. */
 export async function describeOperation(
-  pool: Pool,
-  kinds: Kinds,
+  { pool, kinds, masking }: Pick<Services, 'pool' | 'kinds' | 'masking'>,
   operation: KnownOperation,
 ): Promise<Static<typeof Operation>> {
   const { id } = operation;
   const fates = (await countFates(pool, operation.deadAgain > 0 ? [id] : [])).get(id);
-  const cause = (await readCauses(pool, operation.filter?.cause_key ? [id] : [])).get(id);
+  const cause = (await readQuotedCauses({ pool, masking }, operation.filter?.cause_key ? [id] : [])).get(id);
   const maySend = operation.underWay > 0 && operation.state !== 'done';
   const unsent = maySend ? await countUnsent(pool, id) : 0;
   const repeated = operation.queues.length > 0 ? await countRepeated(pool, id) : 0;

@@ -99,9 +99,9 @@ const CHANGES: Record<StateChange, string> = {
 /** `GET /v0/operations`, `/{id}` and `/{id}/messages`; `POST /v0/operations/{id}/pause`, `resume` and `cancel`. */
 export function registerOperations(
   app: HttpServer,
-  { pool, guard, kinds }: Pick<Services, 'pool' | 'guard' | 'kinds'>,
+  { pool, guard, kinds, masking }: Pick<Services, 'pool' | 'guard' | 'kinds' | 'masking'>,
 ): void {
-  const describe = (operation: KnownOperation) => describeOperation(pool, kinds, operation);
+  const describe = (operation: KnownOperation) => describeOperation({ pool, kinds, masking }, operation);
 
   /** Rejects with an `ApiError` unless the operation exists, and the caller has this role on all its queues. */
   async function find(request: FastifyRequest<{ Params: { id: string } }>, role?: TeamRole): Promise<KnownOperation> {

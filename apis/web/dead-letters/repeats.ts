@@ -25,10 +25,10 @@ export function operationIdOf(request: FastifyRequest, guard: Services['guard'])
 
 /** Returns a `preHandler` that answers a repeat. The route would refuse it, because the first request has changed its letters. */
 export const answerRepeats =
-  ({ deskPool: pool, guard, kinds }: Pick<Services, 'deskPool' | 'guard' | 'kinds'>) =>
+  ({ deskPool: pool, guard, kinds, masking }: Pick<Services, 'deskPool' | 'guard' | 'kinds' | 'masking'>) =>
   async (request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply | undefined> => {
     const id = operationIdOf(request, guard);
     const first = id === undefined ? undefined : await onDestination(() => readOperation(pool, id));
     if (!first) return undefined;
-    return reply.code(202).send(await onDestination(() => describeOperation(pool, kinds, first)));
+    return reply.code(202).send(await onDestination(() => describeOperation({ pool, kinds, masking }, first)));
   };

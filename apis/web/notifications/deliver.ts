@@ -33,7 +33,7 @@ export interface DeliveryContext {
   kinds: Kinds;
   /** Lets an explanation read the bindings of a queue. */
   env?: NodeJS.ProcessEnv | undefined;
-  masking?: Pick<Masking, 'isDone'>;
+  masking?: Pick<Masking, 'isDone'> | undefined;
   checkHealth: () => Promise<HealthCheck>;
   deskUrl: () => string | undefined;
   metrics: Pick<WebMetrics, 'notifications'>;
