@@ -194,6 +194,14 @@ describe.concurrent('a condition on a field that no letter has', () => {
 describe.concurrent('an edit by rules', () => {
   const rename = ['body.qty=body.quantity'];
 
+  test('asks in its dry run about a field that seems misspelled, but not about a new one', async () => {
+    const { edit } = await failIn('billing.dlq', numbered(2, 'currency'));
+    const notesOn = async (rule: string) => (await edit({ set: [rule], dryRun: true })).notes;
+    expect(await notesOn('body.curency=CHF')).toContain('lack the field "body.curency". Did you mean "body.currency"?');
+    expect(await notesOn('body.country=CH')).not.toContain('Did you mean');
+    expect(await notesOn('body.currency=7')).not.toContain('Did you mean');
+  });
+
   test('corrects retrying letters behind a canary, and keeps the originals', async () => {
     const { edit, received, ids } = await failIn('long.dlq', numbered(11));
     const asked = { state: 'dead_or_retrying' as const, where: ['body.qty:present'], rename };

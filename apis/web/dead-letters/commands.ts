@@ -154,12 +154,11 @@ export function registerCommands(
       );
       const command: Command = { ...options, selection, allowedTargets: access.member?.patterns ?? null };
       const context = { kinds, env, ...operatorOf(guard, request, access) };
-      if (asked.dry_run === true)
-        return {
-          ...(await onDestination(() => dryRun(command, { ...context, pool, logger: request.log }, signal))),
-          ...unread,
-          ...(await countUnknownFates(pool, command)),
-        };
+      if (asked.dry_run === true) {
+        const answer = await onDestination(() => dryRun(command, { ...context, pool, logger: request.log }, signal));
+        const hint = [unread.hint, answer.hint].filter(Boolean).join(' ');
+        return { ...answer, ...unread, ...(hint !== '' && { hint }), ...(await countUnknownFates(pool, command)) };
+      }
       if (options.to !== null) {
         const selected = await onDestination(() => countSelected(pool, command));
         command.targets = await requireTarget(options.to, selected, context);

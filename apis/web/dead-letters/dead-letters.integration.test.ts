@@ -105,6 +105,10 @@ test('dead letters are grouped by cause, filtered, paged and counted', async () 
     tea.slice(0, 2).sort().reverse(),
   );
   expect(await idsOf('died_before=2026-01-15T12:00:00Z')).toEqual([]);
+  expect(await letters('died_from=2026-01-16&died_before=2026-01-15')).toMatchObject({
+    dead_letters: [],
+    hint: 'The period does not end after it begins, so it has no letters.',
+  });
   expect((await groups('died_before=2026-01-16')).groups).toMatchObject([{ count: 2 }]);
   expect(await idsOf('state=discarded')).toEqual([broken]);
   expect(await idsOf('kind=invoice')).toEqual([broken]);

@@ -19,7 +19,7 @@ import { Hint, Unread } from './filter.ts';
 import { checkersIn } from '../desk/checkers.ts';
 import { Candidates, Caveat, type Forecast, forecastOf, Target } from '../desk/forecast.ts';
 import { type Operator, requireTarget } from '../desk/redirect.ts';
-import { Corrections, previewCorrection } from '../desk/corrections.ts';
+import { Corrections, findMisspelledRules, previewCorrection } from '../desk/corrections.ts';
 import { RetryingLeftOut, UnknownFates } from './selection.ts';
 import { createTally } from './tally.ts';
 
@@ -109,8 +109,10 @@ export async function dryRun(command: Command, context: Context, givenUp: AbortS
   const corrections =
     correction &&
     (await previewCorrection({ pool, kinds, signal: givenUp }, { ...command, selection, correction }, counted.kinds));
+  const hints = correction ? await findMisspelledRules(correction, selection, { pool, kinds, signal: givenUp }) : [];
   return {
     ...counted,
+    ...(hints.length > 0 && { hint: hints.join(' ') }),
     ...(retrying > 0 && { retrying }),
     ...(corrections && { corrections }),
     preview: id,

@@ -52,7 +52,9 @@ export const Unread = Type.Optional(
 );
 
 export const Hint = Type.Optional(
-  Type.String({ description: 'Names the fields in `where` that no letter has. Missing if there are none.' }),
+  Type.String({
+    description: 'Names a likely mistake, such as a field in `where` that no letter has. Missing if there is none.',
+  }),
 );
 
 /** These fields of a response say what a search could not do. Each is missing unless it applies. */
@@ -162,6 +164,7 @@ export interface Reader extends SearchContext {
 /** With `looksAhead`, the last match only shows that there is another page, so the letters before it are counted with that page. */
 type Page = LetterOrder & { limit: number; only?: string | undefined; looksAhead?: true };
 
+const REVERSED_PERIOD = 'The period does not end after it begins, so it has no letters.';
 const ADVICE = 'Narrow the search by kind, cause or time.';
 
 async function collect(hits: AsyncIterable<Hit>, most: number, page: Page | undefined) {
@@ -214,6 +217,8 @@ export async function selectLetters(
   page?: Page,
 ): Promise<{ selection: Selection | undefined; notes: SearchNotes; typo?: string | undefined }> {
   const { selection, search } = await readFilterAndSearch(asked, reader, page);
+  const { died_from: from, died_before: before } = selection?.filter ?? {};
+  if (from && before && from >= before) return { selection, notes: { hint: REVERSED_PERIOD } };
   if (!search) return { selection, notes: {} };
   const { q, where, scan, maxMatches } = search;
   const { scope, filter } = selection;

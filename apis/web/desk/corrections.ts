@@ -2,9 +2,11 @@
 import Type, { type Static } from 'typebox';
 import type { Correction } from '../../../db/destination/dead-letters/corrections.ts';
 import { readSelected } from '../../../db/destination/dead-letters/previews.ts';
+import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import type { Selecting } from '../../../db/destination/dead-letters/taken.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { describeRule, readRules, RuleError, type RuleTexts } from '../../../desk/edit/rules.ts';
+import { describeRule, readRules, type Rule, RuleError, type RuleTexts } from '../../../desk/edit/rules.ts';
+import type { SearchContext } from '../../../desk/search/current.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { invalidRequest } from '../../http/errors.ts';
@@ -12,6 +14,7 @@ import { sumOf } from '../by-kind.ts';
 import { createTally } from '../dead-letters/tally.ts';
 import { plainText } from '../requests.ts';
 import { nullable, Uuid } from '../schemas.ts';
+import { findMisspelledFields } from './known-fields.ts';
 
 const rulesLike = (description: string) =>
   Type.Optional(Type.Array(Type.String({ minLength: 1, maxLength: 10_000 }), { maxItems: 50, description }));
@@ -47,6 +50,18 @@ export async function readCorrection(
   } catch (error) {
     throw error instanceof RuleError ? invalidRequest(error.message) : error;
   }
+}
+
+/** Resolves with a hint for each field that the rules set, and that seems misspelled. A renamed field has its new name on purpose. */
+export function findMisspelledRules(
+  { rules: json }: Correction,
+  selection: Selection,
+  context: SearchContext,
+): Promise<string[]> {
+  const rules = json ? (JSON.parse(json.toString()) as Rule[]) : [];
+  const newNames = rules.flatMap((rule) => (rule.action === 'rename' ? rule.to : []));
+  const fields = rules.flatMap(({ action, field }) => (action === 'set' && !newNames.includes(field) ? field : []));
+  return findMisspelledFields(fields, selection, context);
 }
 
 const Difference = Type.Object({

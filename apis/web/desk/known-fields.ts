@@ -53,6 +53,9 @@ export interface UnknownField {
 
 const MAX_TYPOS = 2;
 
+const isNear = (field: string, other: string): boolean =>
+  distance(field.toLowerCase(), other.toLowerCase()) <= MAX_TYPOS;
+
 /** Throws an `ApiError` if no letter could ever show the field. */
 function describeUnknown(field: string, kinds: Kinds, names: Iterable<string>, isComplete: boolean): UnknownField {
   const quoted = JSON.stringify(field);
@@ -67,7 +70,7 @@ function describeUnknown(field: string, kinds: Kinds, names: Iterable<string>, i
       'FIELD_UNKNOWN',
       `${hint} Fields are key, exchange, type, app_id and the other properties, header.NAME and body.PATH.`,
     );
-  const seemsMisspelled = nearest !== undefined && distance(field.toLowerCase(), nearest.toLowerCase()) <= MAX_TYPOS;
+  const seemsMisspelled = nearest !== undefined && isNear(field, nearest);
   return { field, hint, seemsMisspelled };
 }
 
@@ -132,4 +135,21 @@ export async function findUnknownFields(
   });
   if (!names.hasLetters && !signal.aborted) return [];
   return [...names.unseen].map((field) => describeUnknown(field, context.kinds, names.seen, !signal.aborted));
+}
+
+/** An edit may add a field on purpose. So this only returns a hint for each one that the newest selected letters spell a little differently. */
+export async function findMisspelledFields(
+  fields: readonly string[],
+  selection: Selection,
+  context: SearchContext,
+): Promise<string[]> {
+  if (fields.length === 0) return [];
+  const names = createNames(fields);
+  const sample = await sampleNewest(context.pool, selection, NEWEST);
+  for await (const [, ofLetter] of withFields(await readCurrentFields(context), sample)) names.learn(ofLetter);
+  return [...names.unseen].flatMap((field) => {
+    const nearest = nearestTo(field, names.seen);
+    if (nearest === undefined || !isNear(field, nearest)) return [];
+    return `The newest selected letters lack the field ${JSON.stringify(field)}. Did you mean ${JSON.stringify(nearest)}?`;
+  });
 }
