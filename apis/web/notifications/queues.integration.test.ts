@@ -257,7 +257,9 @@ test('the end of a digest says how many letters are left in its queues', async (
   for (const queue of ['mail', 'billing']) await addLetters(queue, { count: 2, state: 'waiting' });
   const sent = await check();
   expect(sent).toMatchObject([about({ left: { dead: 5, retrying: 2, known: 5 } })]);
-  expect(JSON.stringify(sent)).toContain('need a decision. Letters left: 5 dead and 2 retrying, of which 5 are known');
+  expect(JSON.stringify(sent)).toContain(
+    'need a decision. Counting all causes, 5 dead and 2 retrying letters remain, of which 5 are known',
+  );
 });
 
 test('the end of failing services says how many letters are left in each queue, and in all', async () => {
@@ -268,7 +270,7 @@ test('the end of failing services says how many letters are left in each queue, 
   const sent = await check();
   expect(sent).toMatchObject([about({ left: { dead: 0, retrying: 3 } }, { left: { dead: 0, retrying: 4 } })]);
   expect(sent).toMatchObject([
-    { data: { title: expect.stringMatching(/^Over: .*0 dead and 7 retrying$/) as unknown } },
+    { data: { title: expect.stringMatching(/^Over: .*0 dead and 7 retrying letters remain$/) as unknown } },
   ]);
 });
 

@@ -154,8 +154,9 @@ function sharedBy(
 
 function textOfLeft(left: LettersLeft | undefined): string {
   if (!left) return '';
+  if (left.dead + left.retrying === 0) return '. No letters are left';
   const known = left.known > 0 ? `, of which ${counted(left.known, 'is', 'are')} known` : '';
-  return `. Letters left: ${number(left.dead)} dead and ${number(left.retrying)} retrying${known}`;
+  return `. Counting all causes, ${number(left.dead)} dead and ${number(left.retrying)} retrying letters remain${known}`;
 }
 
 function exampleOf(example: Example, { common, pageOf, quotes }: ExampleContext) {
