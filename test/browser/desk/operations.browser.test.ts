@@ -30,6 +30,7 @@ describeDesk((desk) => {
     expect(await operation(page).locator('[data-progress=waiting] dd').innerText()).toBe('59');
     expect(await operation(page).locator('[data-progress=dead_again] dd').innerText()).toBe('1');
     await page.locator('.notice', { hasText: 'The canary stopped a redrive' }).waitFor();
+    expect(await page.locator('.notice', { hasText: 'Redriving' }).count()).toBe(0);
     expect(desk.state.letters.filter(({ cycle }) => cycle === 1).length).toBe(1);
     // Canceling needs a confirmation. The selection in the list stays.
     await operation(page).getByRole('button', { name: 'Cancel' }).click();
@@ -52,6 +53,19 @@ describeDesk((desk) => {
     await list.locator('tbody').getByRole('button').click();
     await page.getByRole('dialog', { name: 'Dead letter' }).getByText('History of changes').waitFor();
     expect(allErrors()).toEqual([]);
+  });
+
+  test('a redrive is not done while its letters are in flight', async () => {
+    Object.assign(desk.state, { atOnce: 120, holdsOutcomes: true });
+    const { page } = await desk.open();
+    await loggedIn(page);
+    await page.getByText('Select all matching (120)').click();
+    await page.locator('#letter-actions').getByRole('button', { name: 'Redrive' }).click();
+    await page.getByLabel('Start with a canary').uncheck();
+    await page.getByRole('button', { name: 'Redrive 120' }).click();
+    await operation(page).getByText('All sent').waitFor();
+    desk.state.holdsOutcomes = false;
+    await operation(page).getByText('Done').waitFor();
   });
 
   test('shows, pauses and resumes a redrive without a canary, and keeps the balance exact', async () => {

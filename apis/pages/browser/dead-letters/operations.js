@@ -99,6 +99,7 @@ export function createOperations(page, filter) {
     const reason = whyItStands(page, operation);
     page.announce(`${text(`operation.${kind}`)}: ${text(`operation.state.${state}`)}. ${reason}`);
     const said = text('operation.stopped.notice', { reason });
+    if (state !== 'running' && state !== 'done') notices.hide('started');
     if (state === 'stopped') notices.show(`stopped-${id}`, { tone: 'warn', text: said, canDismiss: true });
     else notices.hide(`stopped-${id}`);
   }
@@ -207,6 +208,7 @@ export function createOperations(page, filter) {
     const { id, kind, state, actor, comment, started_at: startedAt, messages } = operation;
     const { parts, share } = progressOf(operation);
     const shown = parts.filter((part) => part.count > 0);
+    const awaitsOutcomes = state === 'done' && shown.some(({ name }) => name === 'on_the_way');
     /** @param {typeof parts[number]} part */
     const entry = ({ name, count: n }) => {
       const number = formats.number(n);
@@ -227,7 +229,7 @@ export function createOperations(page, filter) {
         <div class="line">
           <span data-tone="info">${icon(SYMBOLS[kind])}</span>
           <h3 id="operation-${id}">${text(`operation.${kind}`)}</h3>
-          <span class="pill to-end">${text(`operation.state.${state}`)}</span>
+          <span class="pill to-end">${text(`operation.state.${awaitsOutcomes ? 'sent' : state}`)}</span>
         </div>
         <p class="note">${foreignText(actor)} · <time datetime=${startedAt}>${formats.dateTime(startedAt)}</time></p>
         ${inWords(operation).map((label) => html`<p class="small">${foreignText(label, 'clamp')}</p>`)}

@@ -33,6 +33,7 @@ export const operationTexts = {
   'operation.state.paused': ['Paused', 'Pausada'],
   'operation.state.stopped': ['Stopped by canary', 'Parada pelo canário'],
   'operation.state.cancelled': ['Canceled', 'Cancelada'],
+  'operation.state.sent': ['All sent', 'Tudo enviado'],
   'operation.state.done': ['Done', 'Concluída'],
   'operation.cancel.title': ['Cancel this operation?', 'Cancelar esta operação?'],
   'operation.cancel.lead': [
