@@ -71,8 +71,9 @@ function movesOneWay(numbers: readonly number[]): boolean {
   return net > Math.max(0.6 * moves, 2.5 * Math.sqrt(moves));
 }
 
-/** The first `deadCount` messages are the dead letters. Both parts are in the order of arrival. */
-export function columnOf(field: string, messages: readonly Fields[], deadCount: number): Column {
+export type Contents = Pick<Column, 'entries' | 'codes'>;
+
+export function contentsOf(field: string, messages: readonly Fields[]): Contents {
   const places = new Map<unknown, number>();
   const entries: Entry[] = [];
   const codes = Int32Array.from(messages, (fields) => {
@@ -82,6 +83,12 @@ export function columnOf(field: string, messages: readonly Fields[], deadCount: 
     places.set(key, place);
     return place;
   });
+  return { entries, codes };
+}
+
+/** The first `deadCount` messages are the dead letters. Both parts are in the order of arrival. */
+export function columnOf(field: string, messages: readonly Fields[], deadCount: number): Column {
+  const { entries, codes } = contentsOf(field, messages);
   const [dead, others] = [codes.subarray(0, deadCount), codes.subarray(deadCount)];
   const all = entries.flatMap(({ values = [] }) => values.filter((value) => textOfValue(value) !== undefined));
   const isMostly = (test: (value: FieldValue) => boolean) => all.filter(test).length > all.length / 2;
@@ -106,7 +113,7 @@ export function columnOf(field: string, messages: readonly Fields[], deadCount: 
 }
 
 /** Returns 1 for each message that meets the condition. */
-export function maskOf({ entries, codes }: Column, where: Where): Uint8Array {
+export function maskOf({ entries, codes }: Contents, where: Where): Uint8Array {
   const matches = matcherOf([where]);
   const results = entries.map(({ fields }) => (matches(fields) ? 1 : 0));
   const mask = new Uint8Array(codes.length);

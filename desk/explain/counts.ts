@@ -46,10 +46,10 @@ export async function countLetters(
               from ingestion.messages m ${current.join} where ${sql} offset 0) letters`;
   type Row = Record<'jobs' | 'letters' | 'outdated' | 'explained' | 'unread' | 'retrying', number> &
     Record<'inGroups' | 'retryingInGroups', number[]>;
-  let [row] = await readInBulk<Row>(current.pool, text, values);
+  let [row] = await readInBulk<Row>(current.pool, text, values, current.signal);
   if (row?.outdated) {
     await rebuildSelectedFields(current, selection);
-    [row] = await readInBulk<Row>(current.pool, text, values);
+    [row] = await readInBulk<Row>(current.pool, text, values, current.signal);
   }
   const { jobs = 0, letters = 0, explained = 0, unread = 0, retrying = 0 } = row ?? {};
   const mapOf = (counts: readonly number[] = []) => new Map(all.map((group, n) => [group, counts[n] ?? 0]));

@@ -208,8 +208,7 @@ export async function explainLetters(
 ): Promise<Explanation> {
   const { pool } = context;
   const current = await readCurrentFields(context);
-  const extent = await readExtent(pool, selection);
-  const origins = await readOrigins(pool, selection);
+  const [extent, origins] = await Promise.all([readExtent(pool, selection), readOrigins(pool, selection)]);
   const bindings = await findBindings(origins, context);
   const { findings, dead, ...compared } = await search(current, selection, extent.letters, { bindings, live });
   const { jobs, retrying, retryingByGroup, ...ofLetters } = await countLetters(current, selection, findings);

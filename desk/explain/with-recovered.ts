@@ -1,7 +1,7 @@
 // Finds the few conditions that distinguish dead letters from recovered ones, whose retry has succeeded. A letter with faulty content never
 // recovers, so the condition that describes the fault is frequent among the dead letters, and absent among the recovered ones.
 import type { Fields } from '../../messages/fields/fields.ts';
-import { matcherOf, type Where, writeWhere } from '../../messages/fields/where.ts';
+import { type Where, writeWhere } from '../../messages/fields/where.ts';
 import {
   conditionsOn,
   costOf,
@@ -13,6 +13,7 @@ import {
   rangesBeyond,
   roundestBetween,
 } from './candidates.ts';
+import { type Contents, contentsOf, maskOf } from './columns.ts';
 import { createScale, MAX_GROUPS, MIN_GROUP, type Scale, type Tally } from './evidence.ts';
 
 /** The highest probability that one search reports a coincidence as a cause. */
@@ -48,19 +49,27 @@ function common(a: readonly number[], b: readonly number[]): number[] {
 function createTable(letters: readonly Letter[]) {
   const isRecovered = letters.map((letter) => letter.isRecovered);
   const all = [...letters.keys()];
+  const messages = letters.map(({ fields }) => fields);
   const known = new Map<string, number[]>();
+  const contents = new Map<string, Contents>();
+  function findMembers(where: Where): number[] {
+    const ofField = contents.get(where.field) ?? contentsOf(where.field, messages);
+    contents.set(where.field, ofField);
+    const mask = maskOf(ofField, where);
+    return all.filter((n) => mask[n] === 1);
+  }
   function membersOfOne(where: Where): number[] {
-    const [key, matches] = [writeWhere(where), matcherOf([where])];
-    const members = known.get(key) ?? all.filter((n) => letters[n] && matches(letters[n].fields));
+    const key = writeWhere(where);
+    const members = known.get(key) ?? findMembers(where);
     known.set(key, members);
     return members;
   }
   return {
     isRecovered,
     all,
-    fields: mostCommonFields(letters.map(({ fields }) => fields)),
+    fields: mostCommonFields(messages),
     membersOf: (where: readonly Where[]) => where.map(membersOfOne).reduce(common, all),
-    fieldsOf: (members: readonly number[]) => members.flatMap((n) => letters[n]?.fields ?? []),
+    fieldsOf: (members: readonly number[]) => members.map((n) => messages[n]).filter((fields) => fields !== undefined),
     recoveredAmong: (members: readonly number[]) => members.filter((n) => isRecovered[n]),
   };
 }

@@ -85,7 +85,7 @@ function columnsOf(current: CurrentFields, { wanted, where, readsData }: LetterS
           ${verdictOfWhere(current, where)} as "byWhere", ${byWords} as "byWords", ${String(readsData)} and ${IS_OUTDATED} as "isOutdated"`;
 }
 
-const MAY_MATCH = `("isJob" or "byWhere" is not null and ("hasTitle" or coalesce("byWords", error, title) is not null))`;
+const MAY_MATCH = `("isJob" or "byWhere" is not null and ("isNamed" or coalesce("byWords", error, title) is not null))`;
 
 const wordsIn = ({ wanted }: LetterSearch): string => wanted?.words.join(' ') ?? '';
 
@@ -105,7 +105,7 @@ function readCandidates(
       select *, sum(size) over (order by n) as total
         from checked, lateral (select ${ROW_BYTES} + coalesce(octet_length(error), 0) + coalesce(octet_length(title), 0) as size) sized
        where n = $3 or ${MAY_MATCH})
-    select "messageId", title, error, "hasTitle", "byWhere", "byWords", "isJob", "isOutdated",
+    select "messageId", title, error, "isNamed", "byWhere", "byWords", "isJob", "isOutdated",
            case when n = $3 or total >= ${MAX_BYTES} then ${microsecondsOf('died_at')} end as "lastDied"
       from candidates where total - size < ${MAX_BYTES} order by n`;
   return readInBulk(
@@ -117,10 +117,10 @@ function readCandidates(
 }
 
 function hitOf(
-  { messageId, byWhere, byWords, hasTitle, title, error }: Candidate,
+  { messageId, byWhere, byWords, isNamed, title, error }: Candidate,
   { wanted }: LetterSearch,
 ): Hit | undefined {
-  const isDescribed = hasTitle || (wanted !== undefined && (hasWords(title, wanted) || hasWords(error, wanted)));
+  const isDescribed = isNamed || (wanted !== undefined && (hasWords(title, wanted) || hasWords(error, wanted)));
   if (byWhere === null || (byWords === null && !isDescribed)) return undefined;
   return { messageId, isUnread: byWhere === 'unread' || (byWords === 'unread' && !isDescribed) };
 }

@@ -22,19 +22,19 @@ export interface LetterSearch {
   readsData: boolean;
 }
 
-/** `title` and `error` are null unless they may have the words. `hasTitle` means that the title does have them, or that they are the short ID. */
+/** `title` and `error` are null unless they may have the words. `isNamed` means that the title does have them, or that they are the short ID. */
 export interface Described {
   title: string | null;
   error: string | null;
-  hasTitle: boolean;
+  isNamed: boolean;
 }
 
 /** Selects `Described` from `messages m`. The parameter `words` must have the words, separated by spaces. */
 export function describedColumns(wanted: Wanted | undefined, words: string): string {
-  if (!wanted) return `null as error, null as title, ${words}::text = '' as "hasTitle"`;
+  if (!wanted) return `null as error, null as title, ${words}::text = '' as "isNamed"`;
   const title = ifMayContain('m.title', wanted.words);
   return `${ifMayContain('m.error_message', wanted.words)} as error, ${wanted.isExact ? title : 'null'} as title,
-          ${String(!wanted.isExact)} and ${title} is not null and ${hasTitle(words)} or ${hasShortId(wanted.words)} as "hasTitle"`;
+          ${String(!wanted.isExact)} and ${title} is not null and ${hasTitle(words)} or ${hasShortId(wanted.words)} as "isNamed"`;
 }
 
 /** Numbers the rows of `pageOfLetters` as `n`. */
@@ -62,8 +62,8 @@ function statementOf({ wanted, where, readsData }: LetterSearch, page: string): 
   const hasData = !wanted || (readsData && mayShow(wanted.words));
   const mayFit = values.length > 0 ? `(${MAY_BE_UNREAD} or ${mayShow(values)})` : 'true';
   return `
-    select "messageId", kind, died, title, error, "hasTitle", "hasData", "isLast", "mayMatch", case when "mayMatch" then body end as body
-      from (select *, ("hasTitle" or "hasData" or coalesce(error, title) is not null) and may_fit as "mayMatch" from (
+    select "messageId", kind, died, title, error, "isNamed", "hasData", "isLast", "mayMatch", case when "mayMatch" then body end as body
+      from (select *, ("isNamed" or "hasData" or coalesce(error, title) is not null) and may_fit as "mayMatch" from (
         select message_id as "messageId", m.kind, ${microsecondsOf('p.died_at')} as died, n, n = $3 as "isLast",
                ${describedColumns(wanted, '$4')}, ${String(hasData)} as "hasData", ${mayFit} as may_fit, ${SMALL_BODY} as body
           from ${page} p join ingestion.messages m using (message_id) left join ingestion.message_bodies b using (message_id) offset 0) c) c
@@ -87,7 +87,7 @@ export async function* scanJobs(
     reading.catch(() => undefined);
     return reading;
   }
-  const needsBody = (one: Candidate) => one.mayMatch && (!search.wanted || search.where.length > 0 || !one.hasTitle);
+  const needsBody = (one: Candidate) => one.mayMatch && (!search.wanted || search.where.length > 0 || !one.isNamed);
   for (let next: Promise<Candidate[]> | undefined = read(after); next; yield undefined) {
     const candidates: Candidate[] = await next;
     const last = candidates.find(({ isLast }) => isLast);
@@ -127,7 +127,7 @@ export async function* searchJobs(
   }
 
   function ofWords(job: Candidate, body: Buffer | undefined) {
-    if (!wanted || job.hasTitle) return 'match';
+    if (!wanted || job.isNamed) return 'match';
     return matchOf(kinds, wanted, job, body) ?? (search.readsData ? undefined : 'unread');
   }
 

@@ -8,10 +8,16 @@ const patterns = (texts: readonly string[]) =>
   `(array[${texts.map((text) => pg.escapeLiteral(containing(text))).join()}]::text[])`;
 const octal = (text: string) => [...Buffer.from(text)].map((byte) => `\\${byte.toString(8)}`).join('');
 
+const asciiPartsOf = (words: readonly string[]): string[] =>
+  words
+    .join(' ')
+    .toLowerCase()
+    .match(/[a-z\d]+(?!\p{M})/gu) ?? [];
+
 /** SQL condition: these UTF-8 bytes may contain all the words, in any case and with any JSON escapes. It works in every encoding and locale. */
 function mayContain(bytes: string, words: readonly string[]): string {
   const asked = words.join(' ');
-  const conditions = [`t like all ${patterns(asked.toLowerCase().match(/[a-z\d]+(?!\p{M})/gu) ?? [])}`];
+  const conditions = [`t like all ${patterns(asciiPartsOf(words))}`];
   // These letters have more than two forms.
   for (const letter of asked.match(/[^\p{ASCII}σςΣßẞ]/gu)?.slice(0, 4) ?? []) {
     const forms = [letter, letter.toLowerCase(), letter.toUpperCase()];
@@ -26,8 +32,12 @@ function mayContain(bytes: string, words: readonly string[]): string {
 export const mayShow = (words: readonly string[]): string => mayContain('b.body', words);
 
 /** SQL for a text column, or null if it cannot contain the words. */
-export const ifMayContain = (column: string, words: readonly string[]): string =>
-  `case when ${column} is not null and ${mayContain(`convert_to(${column}, 'UTF8')`, words)} then ${column} end`;
+export function ifMayContain(column: string, words: readonly string[]): string {
+  const [longest = ''] = asciiPartsOf(words).sort((a, b) => b.length - a.length);
+  // This test is cheaper, and rules out most rows.
+  const hasLongest = `lower(${column} collate "C") like any ${patterns([longest, 'u00'])}`;
+  return `case when ${hasLongest} and ${mayContain(`convert_to(${column}, 'UTF8')`, words)} then ${column} end`;
+}
 
 /** Pages show the last eight characters of an ID. */
 const SHORT_ID = /^[\da-f]{8}$/i;

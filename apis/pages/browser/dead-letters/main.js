@@ -53,10 +53,11 @@ const loadPanels = whenLoaded(page, async () => (await import('./line.js')).crea
 const groupPanels = () => (lanes.some((lane) => lane.line) ? loadPanels()?.() : undefined);
 const loadSchedules = whenLoaded(page, async () => (await import('./schedules.js')).createSchedulePanel(page));
 
+function loadSelection() {
+  for (const part of [letters, groups, counts]) part.load();
+}
 const filter = createFilter(page, () => {
-  letters.load();
-  groups.load();
-  counts.load();
+  loadSelection();
   operations.load();
 });
 const groups = createGroups(page, filter);
@@ -146,17 +147,21 @@ startDrawing(page, () => {
 });
 scrollToSection(page);
 
-function load() {
-  for (const part of [balance, operations, queue, letters, groups, counts]) part.load();
+function loadSummaries() {
+  for (const part of [balance, operations, queue]) part.load();
 }
 /** Lanes would refuse a member of teams, so we ask for them once we know the user. */
 function loadLanes() {
   if (has('jobs') && !page.session.isMember()) lanePoll.now();
   else lanePoll.stop();
 }
-page.session.onChange(load);
+page.session.onChange(loadSummaries);
 page.session.onChange(loadLanes);
-load();
+page.session.onChange(page.draw);
+loadSummaries();
+loadSelection();
 followMessageLinks(page);
 await page.session.look();
+// These requests may read every letter, and the first ones already had the user's token. So only a later change repeats them.
+page.session.onChange(loadSelection);
 if (!page.session.current()) loadLanes();
