@@ -1,7 +1,7 @@
 import { defineConfig, order } from 'order-ingestion';
 import { newOrder } from './demo/kinds/new-order/kind.ts';
 import { purchase } from './demo/kinds/purchase/kind.ts';
-import { DESK_FOLDER } from './demo/teams/places.ts';
+import { DEFAULT_PORTS, DESK_FOLDER } from './demo/teams/places.ts';
 
 /** The demonstration, which `make start_with_logs` runs. */
 export default defineConfig({
@@ -13,7 +13,7 @@ export default defineConfig({
     teams_desk: {
       main: 'demo/teams/desk.ts',
       portVariable: 'TEAMS_DESK_PORT',
-      port: 8100,
+      port: DEFAULT_PORTS.desk,
       urlVariable: 'TEAMS_DESK_URL',
       files: { TEAMS_DESK_FOLDER: DESK_FOLDER },
       note: 'retries and dead letters of other teams; same login as RabbitMQ',
@@ -21,7 +21,7 @@ export default defineConfig({
     teams_services: {
       main: 'demo/teams/services/main.ts',
       portVariable: 'TEAMS_SERVICES_PORT',
-      port: 8101,
+      port: DEFAULT_PORTS.services,
       urlVariable: 'TEAMS_SERVICES_URL',
       note: 'billing, shipping and mail; counts what they have processed',
     },

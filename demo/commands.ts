@@ -3,7 +3,6 @@ import { loadProjectSettings } from '../config/project-settings.ts';
 import { BROKER_PROGRAMS, installForProject } from '../local/install.ts';
 import { dataFolder } from '../runtime/data-folder.ts';
 import { loadSample } from './sample.ts';
-import { fixServices, loadDeskSample } from './sample-desk.ts';
 import { UserError } from '../local/user-error.ts';
 
 const demonstration = async () => (await import('../ingestion.config.ts')).default;
@@ -11,8 +10,8 @@ const demonstration = async () => (await import('../ingestion.config.ts')).defau
 /** Commands used by this repository's Makefile. They do not ship with the package. */
 const COMMANDS: Record<string, () => Promise<void>> = {
   sample: async () => loadSample(process.env, await demonstration()),
-  'sample-desk': async () => loadDeskSample(process.env, await demonstration()),
-  'fix-services': async () => fixServices(process.env, await demonstration()),
+  'sample-desk': async () => (await import('./sample-desk.ts')).loadDeskSample(process.env, await demonstration()),
+  'fix-services': async () => (await import('./sample-desk.ts')).fixServices(process.env, await demonstration()),
   // Installs the server programs that tests and benchmarks need. They run without Docker, even if the system itself uses it.
   requirements: async () => {
     const folder = dataFolder({});

@@ -4,6 +4,7 @@ import { GIVEN_BY_LAUNCHER } from '../runtime/data-folder.ts';
 import { port } from '../runtime/setting-schemas.ts';
 import * as groups from '../runtime/settings.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
+import { DEFAULT_PORTS } from './teams/places.ts';
 
 type Section = [heading: string, settings: TProperties];
 
@@ -28,8 +29,8 @@ const ORDERS: Section[] = [
 const TEAMS: Section = [
   'The services of other teams, and their desk',
   {
-    TEAMS_DESK_PORT: port(8100, 'The desk of the teams.'),
-    TEAMS_SERVICES_PORT: port(8101, 'The services of the teams.'),
+    TEAMS_DESK_PORT: port(DEFAULT_PORTS.desk, 'The desk of the teams.'),
+    TEAMS_SERVICES_PORT: port(DEFAULT_PORTS.services, 'The services of the teams.'),
   },
 ];
 

@@ -6,6 +6,8 @@ export const DESK_DATABASE = 'db_teams_desk';
 /** The folder for the desk's secrets, within the data folder. */
 export const DESK_FOLDER = 'teams-desk';
 
+export const DEFAULT_PORTS = { desk: 8100, services: 8101 };
+
 export const TEAMS = { finance: { queues: ['billing'] }, fulfillment: { queues: ['shipping', 'mail'] } };
 
 /** The management API answers with errors for a moment after RabbitMQ has opened its ports. */

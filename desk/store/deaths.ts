@@ -1,4 +1,5 @@
 // Counts the deaths in one queue of another program over time.
+import { FIRST_DIED_AT } from '../../db/destination/messages/columns.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { JUST_AFTER } from '../deploys/onset.ts';
 import { IS_RECOVERED, IS_RETRYING } from './counts-by-queue.ts';
@@ -35,11 +36,8 @@ const WIDTHS = [
 
 const IS_DEAD = `died_in = $2 and died_at is not null and state = 'dead'`;
 
-/** We may read a letter long after it has died, so its `first_seen_at` only stands in if its deaths have been erased. */
-const firstDeaths = (condition: string) => `(
-  select coalesce(d.died_at, m.first_seen_at) as died_at
-    from (select message_id, first_seen_at from ingestion.messages where ${condition} and died_in = $2) m
-    left join ingestion.letter_deaths d on d.message_id = m.message_id and d.cycle = 0) letters`;
+const firstDeaths = (condition: string) =>
+  `(select ${FIRST_DIED_AT} as died_at from ingestion.messages m where ${condition} and died_in = $2) letters`;
 
 /** The bars reach from just before the oldest dead or retrying letter, or else from a day ago, until now. */
 export async function readDeaths(
