@@ -52,7 +52,7 @@ const commandsWith = (id: string) => ({
   '`balance`': 'balance',
 });
 
-/** Resolves with the milliseconds until the page has an answer to each of its requests. It does not count repeated ones. */
+/** Resolves with the milliseconds until the page names the queue, and has an answer to each of its requests. It does not count repeated ones. */
 async function timePage(browser: Browser, desk: Desk, path: string): Promise<number> {
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   await page.addInitScript({ content: `localStorage.setItem('desk-token', ${JSON.stringify(desk.token)})` });
@@ -76,11 +76,15 @@ async function timePage(browser: Browser, desk: Desk, path: string): Promise<num
     if (response.status() >= 400) refused.push(response.url());
   });
   await page.goto(desk.url + path);
+  // Some pages also wait for the live feed, which is not a request.
+  while (!(await page.locator('body').innerText()).includes('billing')) {
+    if (performance.now() - began > 60_000) throw new Error(`${path} does not name the queue`);
+    await sleep(50);
+  }
+  ended = performance.now();
   while (open.size > 0 || performance.now() - ended < QUIET) await sleep(50);
-  const text = await page.locator('body').innerText();
   await page.close();
-  if (refused.length > 0 || !text.includes('billing'))
-    throw new Error(`${path} has failed: ${refused.join()}\n${text}`);
+  if (refused.length > 0) throw new Error(`${path} has failed: ${refused.join()}`);
   return ended - began;
 }
 
