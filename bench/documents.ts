@@ -105,6 +105,18 @@ const DEAD_LETTERS: Excerpt = {
   },
 };
 
+/** The pages and commands that docs/performance.md shows. */
+const ON_CALL = [
+  ...['the ranking of queues', 'the page of the queue', 'the page of a group with two thirds of the letters'],
+  ...['a search for one invoice', '`status`', '`dead-letters explain`'],
+  ...['`dead-letters redrive --dry-run`, for that group', '`dead-letters export`, for all'],
+];
+
+const onCallOf = ({ head, rows }: TableResult, isShown: boolean) => ({
+  head,
+  rows: rows.filter(([label]) => ON_CALL.includes(String(label)) === isShown),
+});
+
 const excerptOf = (peers: TableResult, { columns, rows }: Excerpt): string =>
   tableOfResult({
     head: ['', ...Object.keys(columns)],
@@ -202,6 +214,7 @@ export function withPerformance(document: string, results: Results = readLatest(
       `Measured with ${desk.of}, on ${machineOf(desk.surroundings)}.`,
       excerptOf(desk, DEAD_LETTERS),
     ),
+    'on call': tableOfResult(onCallOf(resultOf(results, 'on-call'), true)),
     sizes: sizesOf(results),
     example: exampleOf(results),
     triggers: factorsOf(resultOf(results, 'triggers')),
@@ -217,6 +230,7 @@ function restOf(result: TableResult): Pick<TableResult, 'head' | 'rows'> | undef
     return { head, rows: some.filter(([label]) => !shown.includes(String(label))) };
   };
   if (name === 'dead-letters') return notIn([DEAD_LETTERS]);
+  if (name === 'on-call') return onCallOf(result, false);
   // Dead letters have their own benchmark, which supersedes their rows in the stored comparison.
   if (name === 'peers')
     return notIn(
