@@ -103,7 +103,9 @@ const rebuildSchema = {
 /** Registers the routes that start operations: `POST /v0/dead-letters/redrive`, `edit`, `discard`, `restore` and `rebuild`. */
 export function registerCommands(
   app: HttpServer,
-  services: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env'> & { queues?: Partial<Services['queues']> },
+  services: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env' | 'masking'> & {
+    queues?: Partial<Services['queues']>;
+  },
 ): void {
   const { kinds, deskPool: pool, guard, env, queues } = services;
   const hooks = { onRequest: guard.requireRole('operator'), preHandler: answerRepeats(services) };

@@ -52,7 +52,10 @@ const editSchema = {
 };
 
 /** `POST /v0/dead-letters/{message_id}/edit`. */
-export function registerEdit(app: HttpServer, services: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env'>): void {
+export function registerEdit(
+  app: HttpServer,
+  services: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env' | 'masking'>,
+): void {
   const { kinds, deskPool: pool, guard } = services;
   const onRequest = guard.requireRole('operator');
   const editForeign = registerForeignEdit(app, services);

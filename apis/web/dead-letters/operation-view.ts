@@ -216,14 +216,21 @@ async function explainStop(
   return { ...NO_FATES, error: await readWorstError(pool, id) };
 }
 
-/** Like `shownOperation`, with the details that need further queries. */
-export async function describeOperation(
-  { pool, kinds, masking }: Pick<Services, 'pool' | 'kinds' | 'masking'>,
+type Context = Pick<Services, 'pool' | 'kinds' | 'masking'>;
+
+const readCausesOf = (context: Context, operations: readonly KnownOperation[]) =>
+  readQuotedCauses(
+    context,
+    operations.flatMap(({ id, filter }) => (filter?.cause_key ? id : [])),
+  );
+
+async function describeWithCause(
+  { pool, kinds }: Context,
   operation: KnownOperation,
+  cause: string | undefined,
 ): Promise<Static<typeof Operation>> {
   const { id } = operation;
   const fates = (await countFates(pool, operation.deadAgain > 0 ? [id] : [])).get(id);
-  const cause = (await readQuotedCauses({ pool, masking }, operation.filter?.cause_key ? [id] : [])).get(id);
   const maySend = operation.underWay > 0 && operation.state !== 'done';
   const unsent = maySend ? await countUnsent(pool, id) : 0;
   const repeated = operation.queues.length > 0 ? await countRepeated(pool, id) : 0;
@@ -234,4 +241,22 @@ export async function describeOperation(
     ...(cause !== undefined && { cause }),
     ...(repeated > 0 && { repeated }),
   };
+}
+
+/** Like `shownOperation`, with the details that need further queries. */
+export async function describeOperation(
+  context: Context,
+  operation: KnownOperation,
+): Promise<Static<typeof Operation>> {
+  const causes = await readCausesOf(context, [operation]);
+  return describeWithCause(context, operation, causes.get(operation.id));
+}
+
+/** Like `describeOperation`, but checks the masking and reads the causes once for the whole list. */
+export async function describeOperations(
+  context: Context,
+  operations: readonly KnownOperation[],
+): Promise<Static<typeof Operation>[]> {
+  const causes = await readCausesOf(context, operations);
+  return Promise.all(operations.map((one) => describeWithCause(context, one, causes.get(one.id))));
 }

@@ -20,7 +20,7 @@ import { KindAsked, namesAsked } from '../by-kind.ts';
 import type { Services } from '../services.ts';
 import { chosenAccess, queueFields } from '../desk/queue-choice.ts';
 import { Death } from './letter.ts';
-import { describeOperation, Operation } from './operation-view.ts';
+import { describeOperation, describeOperations, Operation } from './operation-view.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, shown, strict, Time, Uuid } from '../schemas.ts';
 
@@ -99,9 +99,10 @@ const CHANGES: Record<StateChange, string> = {
 /** `GET /v0/operations`, `/{id}` and `/{id}/messages`; `POST /v0/operations/{id}/pause`, `resume` and `cancel`. */
 export function registerOperations(
   app: HttpServer,
-  { pool, guard, kinds, masking }: Pick<Services, 'pool' | 'guard' | 'kinds' | 'masking'>,
+  services: Pick<Services, 'pool' | 'guard' | 'kinds' | 'masking'>,
 ): void {
-  const describe = (operation: KnownOperation) => describeOperation({ pool, kinds, masking }, operation);
+  const { pool, guard, kinds } = services;
+  const describe = (operation: KnownOperation) => describeOperation(services, operation);
 
   /** Rejects with an `ApiError` unless the operation exists, and the caller has this role on all its queues. */
   async function find(request: FastifyRequest<{ Params: { id: string } }>, role?: TeamRole): Promise<KnownOperation> {
@@ -130,7 +131,7 @@ export function registerOperations(
         kinds: namesAsked(kind, kinds),
       });
       const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.place, last.id));
-      return { operations: await Promise.all(page.map(describe)), next };
+      return { operations: await describeOperations(services, page), next };
     });
   });
 
