@@ -9,7 +9,7 @@ import { saveEdits } from '../store/edits.ts';
 import { writeFields } from '../store/fields.ts';
 import { BATCH, readLetters } from '../store/letters.ts';
 import { type Corrected, correctLetter } from './correct.ts';
-import type { Rule } from './rules.ts';
+import { parseStoredRules, type Rule } from './rules.ts';
 
 interface Context {
   pool: Pool;
@@ -32,7 +32,7 @@ export async function* correctEach<Some extends OfKind>(
   { rules, upload }: Correction,
   letters: readonly Some[],
 ): AsyncGenerator<[Some, Corrected]> {
-  const forAll = rules && { rules: JSON.parse(rules.toString()) as Rule[] };
+  const forAll = rules && { rules: parseStoredRules(rules) };
   const pace = createPacer();
   const ids = letters.map(({ messageId }) => messageId);
   let next = 0;

@@ -42,6 +42,9 @@ export type FieldRule = RenameRule | SetRule | UnsetRule;
 /** A rule is plain JSON. The action `replace` gives the whole body a new text, as the edit of a single letter does. */
 export type Rule = FieldRule | { action: 'replace'; field: 'body'; value: string };
 
+/** Parses the rules that an operation has stored as JSON. */
+export const parseStoredRules = (json: Buffer): Rule[] => JSON.parse(json.toString()) as Rule[];
+
 export class RuleError extends Error {}
 
 const FIELD = String.raw`((?:[^\\=!<>~]|\\.)+?)`;

@@ -1,7 +1,7 @@
 import { readCauses } from '../../../db/destination/dead-letters/operations.ts';
 import type { Services } from '../services.ts';
 
-/** Resolves with the cause that each of these operations has selected. It has none while stored errors may still show a hidden value. */
+/** Maps the IDs of operations to the text of their cause. The map is empty while stored errors may still show a hidden value. */
 export async function readQuotedCauses(
   { pool, masking }: Pick<Services, 'pool' | 'masking'>,
   ids: readonly string[],

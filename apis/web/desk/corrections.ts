@@ -5,7 +5,7 @@ import { readSelected } from '../../../db/destination/dead-letters/previews.ts';
 import type { Selection } from '../../../db/destination/dead-letters/selection.ts';
 import type { Selecting } from '../../../db/destination/dead-letters/taken.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { describeRule, readRules, type Rule, RuleError, type RuleTexts } from '../../../desk/edit/rules.ts';
+import { describeRule, parseStoredRules, readRules, RuleError, type RuleTexts } from '../../../desk/edit/rules.ts';
 import type { SearchContext } from '../../../desk/search/current.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
@@ -52,13 +52,13 @@ export async function readCorrection(
   }
 }
 
-/** Resolves with a hint for each field that the rules set, and that seems misspelled. A renamed field has its new name on purpose. */
+/** Resolves with a hint for each `set` rule whose field seems misspelled. Skips a field that a `rename` rule creates. */
 export function findMisspelledRules(
   { rules: json }: Correction,
   selection: Selection,
   context: SearchContext,
 ): Promise<string[]> {
-  const rules = json ? (JSON.parse(json.toString()) as Rule[]) : [];
+  const rules = json ? parseStoredRules(json) : [];
   const newNames = rules.flatMap((rule) => (rule.action === 'rename' ? rule.to : []));
   const fields = rules.flatMap(({ action, field }) => (action === 'set' && !newNames.includes(field) ? field : []));
   return findMisspelledFields(fields, selection, context);

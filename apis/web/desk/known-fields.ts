@@ -137,7 +137,7 @@ export async function findUnknownFields(
   return [...names.unseen].map((field) => describeUnknown(field, context.kinds, names.seen, !signal.aborted));
 }
 
-/** An edit may add a field on purpose. So this only returns a hint for each one that the newest selected letters spell a little differently. */
+/** Resolves with a hint for each field that the newest selected letters lack, if they have one with nearly the same name. */
 export async function findMisspelledFields(
   fields: readonly string[],
   selection: Selection,

@@ -34,7 +34,7 @@ export const mayShow = (words: readonly string[]): string => mayContain('b.body'
 /** SQL for a text column, or null if it cannot contain the words. */
 export function ifMayContain(column: string, words: readonly string[]): string {
   const [longest = ''] = asciiPartsOf(words).sort((a, b) => b.length - a.length);
-  // This test is cheaper, and rules out most rows.
+  // Looking for the longest part is cheaper than `mayContain`, and rules out most rows. `u00` may be an escaped letter.
   const hasLongest = `lower(${column} collate "C") like any ${patterns([longest, 'u00'])}`;
   return `case when ${hasLongest} and ${mayContain(`convert_to(${column}, 'UTF8')`, words)} then ${column} end`;
 }

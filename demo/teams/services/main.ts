@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { createServer } from 'node:http';
 import { type ChannelModel, connect } from 'amqplib';
-import { createVirtualHost } from '../places.ts';
+import { createVirtualHost, DEFAULT_PORTS } from '../places.ts';
 import { consume, type Deployment, EXCHANGE } from './consume.ts';
 import { sampleEvents } from './events.ts';
 import { SERVICES } from './services.ts';
@@ -55,4 +55,4 @@ createServer(({ method, url: path }, response) => {
     (answer) => response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(answer)),
     (error: unknown) => response.writeHead(503).end(String(error)),
   );
-}).listen(Number(process.env.TEAMS_SERVICES_PORT ?? 8101), process.env.HTTP_HOST ?? '127.0.0.1');
+}).listen(Number(process.env.TEAMS_SERVICES_PORT ?? DEFAULT_PORTS.services), process.env.HTTP_HOST ?? '127.0.0.1');

@@ -162,6 +162,6 @@ loadSummaries();
 loadSelection();
 followMessageLinks(page);
 await page.session.look();
-// These requests may read every letter, and the first ones already had the user's token. So only a later change repeats them.
+// Subscribe only now, because `look` also reports a change. It would repeat slow searches that already had the user's token.
 page.session.onChange(loadSelection);
 if (!page.session.current()) loadLanes();
